@@ -96,6 +96,11 @@ discovery_own_code(leader_candidate)
 target_link_libraries(leader_candidate PRIVATE discovery::client)
 add_dependencies(e2e_programs leader_candidate)
 
+add_executable(exiting_service EXCLUDE_FROM_ALL e2e/exiting_service.cc)
+discovery_own_code(exiting_service)
+target_link_libraries(exiting_service PRIVATE discovery::client OpenSSL::SSL)
+add_dependencies(e2e_programs exiting_service)
+
 # The programs of tests/backend_contract, linked as discovery::client with both optional backends is.
 discovery_client_objects(objects etcd kubernetes)
 add_library(client_with_backends STATIC EXCLUDE_FROM_ALL ${objects})

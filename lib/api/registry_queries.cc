@@ -78,7 +78,10 @@ PreparedQuerySpec to_query_spec(const model::PreparedQuery& query) {
 /// Consul's HTTP API and RPC tell these failures apart only by their messages.
 Status classify_query_failure(const Status& failure) {
   const std::string& message = failure.message();
-  const auto has = [&](std::string_view phrase) { return message.find(phrase) != std::string::npos; };
+  std::string unquoted = message;
+  if (const std::size_t first = message.find_first_of("'\"`"); first != std::string::npos)
+    unquoted.erase(first, message.find_last_of("'\"`") - first);
+  const auto has = [&](std::string_view phrase) { return unquoted.find(phrase) != std::string::npos; };
   if (has("non-existent prepared query")) return {Code::kNotFound, message};
   if (has("aliases an existing") || has("empty name already exists")) return {Code::kConflict, message};
   if (has("lookup failed") || has("invalid session") || has("failed compiling template"))

@@ -19,6 +19,13 @@ def three_targets():
     return dns, Actor(f"dns://{dns.address}/test?port=80")
 
 
+def calls_the_best_priority_that_works(_):
+    dns, actor = three_targets()
+    dns.zone.update(service("_web._tcp.test", (10, 1, "a.test"), (20, 1, "b.test"), (30, 1, "c.test")))
+    expect("while all work", set(actor("resolve", "web")), {ONE})
+    expect("while the first is down", actor("resolve", "web", down="192.0.2.1").count(TWO), 12)
+
+
 def a_lost_query_hides_no_record(_):
     dns, actor = three_targets()
     dns.zone["b.test", A] = None
@@ -83,5 +90,5 @@ def obeys_the_timeouts_of_resolv_conf(folder):
 
 
 CASES = [a_lost_query_hides_no_record, a_failure_is_no_absence, addresses_serve_if_srv_fails, follows_unresolved_aliases,
-         asks_in_parallel, uses_a_link_local_server]
+         asks_in_parallel, uses_a_link_local_server, calls_the_best_priority_that_works]
 LONG = [obeys_the_timeouts_of_resolv_conf]

@@ -14,6 +14,7 @@
 #include "lib/frontend/dns/responder.h"
 #include "lib/model/answer.h"
 #include "lib/model/backend.h"
+#include "lib/model/errors.h"
 
 namespace {
 
@@ -58,7 +59,7 @@ class FixedBackend final : public model::Backend {
     return nullptr;
   }
   Async<model::Answer> query(model::Query query, model::Read read) override {
-    if (!read.call.datacenter.empty()) return Status(Code::kUnavailable, "No path to datacenter");
+    if (!read.call.datacenter.empty()) return model::no_path();
     if (std::holds_alternative<model::GetNodeServices>(query)) return model::Answer{{}, node_};
     if (std::holds_alternative<model::FindNodeByAddress>(query)) return model::Answer{{}, nodes_};
     if (std::holds_alternative<model::FindServiceByAddress>(query)) return model::Answer{{}, services_};

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "lib/foundation/base/strings.h"
+#include "lib/model/errors.h"
 
 namespace discovery::dns {
 namespace {
@@ -47,7 +48,7 @@ std::unique_ptr<model::WatchHandle> FakeBackend::watch(model::Query, model::Read
 Async<model::Answer> FakeBackend::query(model::Query query, model::Read read) {
   const std::lock_guard lock(mutex_);
   reads_.push_back(read);
-  Result<model::Answer> result = Status(Code::kUnavailable, "No path to datacenter");
+  Result<model::Answer> result = model::no_path();
   const bool local = read.call.datacenter.empty() || read.call.datacenter == datacenter_;
   if (!failure_.ok()) {
     result = failure_;

@@ -9,6 +9,7 @@
 
 #include "lib/frontend/dns/answer_cache.h"
 #include "lib/frontend/dns/encoded_answer.h"
+#include "lib/model/errors.h"
 #include "tests/frontend/dns/dns_test.h"
 #include "tests/support/count_allocations.h"
 
@@ -187,7 +188,7 @@ TEST_CASE("errors of the backend", "[dns][responder]") {
   CHECK(failed.authority.empty());
   CHECK(failed.additional.size() == 1);
   CHECK(dns.ask("consul", Type::kSoa).answers.size() == 1);  // the record itself needs nobody
-  dns.backend.set_failure({Code::kUnavailable, "rpc error: No path to datacenter"});
+  dns.backend.set_failure(model::parse_failure("rpc error: No path to datacenter", false));
   CHECK(dns.ask("web.service.consul", Type::kA).rcode() == Rcode::kNameError);
   dns.backend.set_failure({});
   CHECK(dns.ask("web.service.consul", Type::kA).answers.size() == 1);

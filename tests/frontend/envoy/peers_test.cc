@@ -6,6 +6,7 @@
 #include "lib/agent/proxycfg/peer_checks.h"
 #include "lib/agent/proxycfg/peer_roots.h"
 #include "lib/foundation/base/encoding.h"
+#include "lib/model/errors.h"
 #include "lib/model/mesh/peering.h"
 #include "lib/net/tls/certificate.h"
 #include "tests/frontend/envoy/generated.h"
@@ -207,7 +208,7 @@ TEST_CASE("a peer's roots are reduced to well-formed certificates") {
 TEST_CASE_METHOD(PeeredServers, "unreadable trust bundles do not hold back the local configuration") {
   for (const char* reason :
        {"peering must be enabled to use this endpoint", "unknown service x.PeeringService", "timeout"}) {
-    bundle_error = {Code::kUnavailable, reason};
+    bundle_error = model::parse_failure(reason, Code::kUnavailable);
     CHECK(generate().listener("public")["trusted_ca.inline_string"] == "<root>");
     CHECK(reported.ok() == (bundle_error.message() != "timeout"));
   }
