@@ -94,6 +94,7 @@ void DesiredService::note_outage() {
 void DesiredService::note_result(const std::string& part, bool applied) {
   if (!applied) return mark(part);
   if (!part.empty()) return;
+  has_padded_notes_ = seen_.owner == Owner::kSelf && !has_padded_notes_;
   seen_.owner = Owner::kSelf;
   // A registration carries no output, and Consul keeps the status of a check that exists.
   for (const auto& [check, latest] : reports_) {
@@ -105,6 +106,8 @@ model::ServiceSpec DesiredService::current_spec() const {
   model::ServiceSpec spec = spec_;
   const bool exists = seen_.owner == Owner::kSelf;
   for (model::CheckSpec& check : spec.checks) {
+    // If the catalog has refused the previous token, Consul syncs a check again only when it differs.
+    if (exists && !has_padded_notes_) check.notes += ' ';
     const auto latest = reports_.find(check.id);
     if (latest == reports_.end()) continue;
     const auto seen = seen_.checks.find(check.id);

@@ -71,6 +71,7 @@ class DesiredService {
   std::string id_;
   std::map<std::string, Report> reports_;  ///< for each TTL check
   std::optional<std::string> maintenance_;
+  bool has_padded_notes_ = false;  ///< at the agent
   ObservedService seen_{Owner::kSelf};
   std::deque<std::string> pending_;  ///< parts take turns, so that a busy or refused one blocks no other
 };

@@ -6,6 +6,7 @@
 #include "lib/agent/remote/agent_codec.h"
 #include "lib/agent/remote/answers.h"
 #include "lib/foundation/base/encoding.h"
+#include "lib/foundation/base/strings.h"
 
 namespace discovery::remote {
 namespace {
@@ -17,7 +18,7 @@ constexpr std::size_t kSignatureDigits = 20;
 std::string signature_end(const std::string& process) { return " by process " + process; }
 
 Owner owner_by_lease(const model::HealthCheck& lease, const Claim& claim) {
-  const std::string_view notes = lease.notes.view();
+  const std::string_view notes = base::trim(lease.notes.view());
   if (notes.ends_with(signature_end(claim.process))) return Owner::kSelf;
   if (lease.status == model::kCritical && !claim.notes.empty()) return Owner::kPredecessor;
   return notes.starts_with(kSignatureStart) && notes < claim.notes ? Owner::kPredecessor : Owner::kSuccessor;
