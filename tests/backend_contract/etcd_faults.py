@@ -7,7 +7,7 @@ import subprocess
 import time
 
 from actor import Actor, addresses
-from contract import ONE, TWO
+from contract import ONE, THREE, TWO
 from faults import Relay, relays_behind_a_name
 from harness.check import eventually, expect, until
 from harness.process import environment, run
@@ -197,7 +197,87 @@ def outlives_changes_of_roles_and_passwords(folder):
     expect("the wait goes on with the new password", waiter.reply()["code"], "ok")
 
 
+def a_delayed_report_loses_to_a_later_one(folder):
+    etcd = Etcd(folder)
+    relay = Relay(etcd.hosts[0])
+    actor = Actor(f"etcd://{relay.address}/app")
+    actor("add", "web", name="web", address="192.0.2.1", port=80, ttl=600000, lease=600000)
+    relay.trap = b'"Addr"'
+    actor("report", "web", health=0)
+    deliver = eventually("the passing record is under way", lambda: relay.trapped)
+    actor("report", "web", health=2)
+    actor.await_log("does not respond")
+    actor("maintain", "web", "off")  # returns when etcd has the current state
+    deliver()
+    time.sleep(1)
+    expect("the passing instances", actor.found("web"), [])
+
+
+def rebuild(etcd, folder, token):
+    """Replaces the only member with an empty one. Its cluster ID depends on `token`."""
+    member = etcd.processes[0]
+    member.kill()
+    shutil.rmtree(f"{folder}/etcd0")
+    member.command.append(f"--initial-cluster-token={token}")
+    member.start()
+    etcd.await_ready()
+
+
+def follows_a_rebuilt_cluster(folder):
+    etcd = Etcd(folder)
+    actor = Actor(etcd.url)
+    actor("add", "web", name="web", address="192.0.2.1", port=80, lease=4000)
+    actor("watch", "web", "web")
+    for token, other in ("second", TWO), ("third", THREE):
+        rebuild(etcd, folder, token)
+        etcd.set_key("_services/web/other", other)
+        actor.await_addresses("web", [ONE, other], 30)
+    actor.await_log("using it from now on")
+
+
+def follows_a_cluster_rebuilt_behind_the_proxy(folder):
+    etcd = EtcdProxy(folder)
+    actor = Actor(etcd.url)
+    actor("watch_key", "key", "a")
+    for token in "etcd-cluster", "second":
+        for number in range(20):
+            actor("put", "a", number)
+        until("the watch", lambda: value_of(actor, "key"), "19")
+        actor.pause()  # so that no probe sees the outage
+        rebuild(etcd, folder, token)
+        etcd.set_key("a", token)
+        actor.resume()
+        until("the watch", lambda: value_of(actor, "key"), token, 20)
+
+
+def trusts_a_renewed_ca(folder):
+    etcd = Etcd(folder, tls=True)
+    trusted = make_certificate(folder, "system")[0]
+    actor = Actor(f"{etcd.url}?cert_file={etcd.certificate}&key_file={etcd.key}", SSL_CERT_FILE=trusted)
+    actor.fails("unavailable", "certificate", "get", "a")
+    shutil.copy(etcd.certificate, trusted)
+    actor("get", "a")
+
+
+def many_watches_resume_together(folder):
+    etcd = Etcd(folder)
+    relay = Relay(etcd.hosts[0])
+    actor = Actor(f"etcd://{relay.address}/app")
+    for number in range(200):
+        actor("watch_key", number, f"k{number}")
+    relay.delay = 0.2
+    actor.pause()
+    etcd.stop()
+    etcd.start()
+    actor.resume()
+    actor("ready")  # no write goes to the broken connection
+    for size in 1, 2:
+        actor("begin_puts", "k", count=200, size=size)
+        until("all views", lambda: {value_of(actor, number) for number in range(200)}, {"x" * size})
+
+
 CASES = [watches_share_a_stream, leaving_sends_what_has_begun, one_timeout_harms_no_other_call, refuses_a_host_of_another_cluster,
-         uses_a_renewed_certificate, a_watch_reports_each_cause, reads_loose_records_and_warns_of_collisions]
+         uses_a_renewed_certificate, a_watch_reports_each_cause, reads_loose_records_and_warns_of_collisions, trusts_a_renewed_ca]
 LONG = [renews_through_the_proxy, renews_during_a_flood, tries_each_address_of_a_name, reads_stale_without_a_leader,
-        outlives_changes_of_roles_and_passwords]
+        outlives_changes_of_roles_and_passwords, a_delayed_report_loses_to_a_later_one, follows_a_rebuilt_cluster,
+        follows_a_cluster_rebuilt_behind_the_proxy, many_watches_resume_together]

@@ -1,6 +1,7 @@
 """Tools that put a fault between the library and its server."""
 
 import contextlib
+import functools
 import os
 import pathlib
 import queue
@@ -31,13 +32,17 @@ def in_background(function, *arguments):
 
 
 class Relay:
-    """Forwards TCP. Responses take `delay` seconds, and nothing moves while `running` is clear."""
+    """Forwards TCP. Responses take `delay` seconds, and nothing moves while `running` is clear.
+
+    The next request that contains `trap` is held, and later ones on its connection are lost. `trapped` then delivers it.
+    """
 
     def __init__(self, target, host="127.0.0.1", port=0, seconds_per_byte=0):
         self.listener = Run.cleanup.enter_context(socket.create_server((host, port)))
         self.port = self.listener.getsockname()[1]
         self.address, self.target = f"{host}:{self.port}", target.split(":")
         self.delay, self.seconds_per_byte, self.connections = 0, seconds_per_byte, 0
+        self.trap = self.trapped = None
         self.running = threading.Event()
         self.running.set()
         in_background(self.accept)
@@ -49,7 +54,7 @@ class Relay:
             for source, sink in (near, far), (far, near):
                 pieces = queue.Queue()
                 in_background(self.read, source, pieces, source is far)
-                in_background(self.write, sink, pieces)
+                in_background(self.write, sink, pieces, source is far)
 
     def read(self, source, pieces, is_response):
         data = True
@@ -58,13 +63,16 @@ class Relay:
             pieces.put((time.monotonic() + self.delay * is_response, data))
             time.sleep(self.seconds_per_byte * len(data) * is_response)
 
-    def write(self, sink, pieces):
+    def write(self, sink, pieces, is_response):
         while True:
             due, data = pieces.get()
             time.sleep(max(due - time.monotonic(), 0))
             self.running.wait()
             if not data:
                 return sink.shutdown(socket.SHUT_WR)
+            if self.trap and self.trap in data and not is_response:
+                self.trap, self.trapped = None, functools.partial(sink.sendall, data)
+                return None
             sink.sendall(data)
 
 

@@ -120,16 +120,21 @@ Client::~Client() {
 
 void Client::range(const RangeRequest& request, Purpose purpose, Callback<RangeResponse> done) {
   call(kRangeMethod, encode(request), true, std::move(purpose),
-       [done = std::move(done)](const Result<std::string_view>& message) mutable {
-         done(message.ok() ? decode_range(*message) : message.status());
+       [this, watched = request.serializable ? 0 : watches_.revision(),
+        done = std::move(done)](const Result<std::string_view>& message) mutable {
+         Result<RangeResponse> response = message.ok() ? decode_range(*message) : message.status();
+         if (response.ok()) check_history(response->revision, watched);
+         done(std::move(response));
        });
 }
 
 void Client::txn(const TxnRequest& request, bool writes, Purpose purpose, Callback<TxnResponse> done) {
   call("/etcdserverpb.KV/Txn", request.message(), !writes, std::move(purpose),
-       [writes, done = std::move(done)](const Result<std::string_view>& message) mutable {
+       [this, writes, watched = watches_.revision(),
+        done = std::move(done)](const Result<std::string_view>& message) mutable {
          if (!message.ok()) return done(message.status());
          Result<TxnResponse> response = decode_txn(*message);
+         if (response.ok()) check_history(response->revision, watched);
          done(response.ok() || !writes ? std::move(response)
                                        : Status(Code::kUnknownOutcome, response.status().message()));
        });
@@ -367,6 +372,7 @@ void Client::dial(const Result<health::Dialer::Addresses>& addresses) {
 
 void Client::on_connected(Result<std::unique_ptr<env::Stream>> stream) {
   link_->opening.reset();
+  if (base::is_tls_failure(stream.status())) cluster_.loaded_versions.reset();
   if (!stream.ok()) return leave(link_, with_code(Code::kUnavailable, stream.status()));
   const auto on_read = [this, weak = std::weak_ptr(link_)](std::size_t size) {
     const LinkPtr link = weak.lock();
@@ -473,6 +479,14 @@ Status Client::check_cluster(const Link& link, std::string_view message) {
   host_.env.log().write(Level::kWarn, "etcd",
                         change + "; using it from now on, so indexes and fences may fall");
   return {};
+}
+
+/// A proxy keeps watches open while etcd is restored, and they then wait for revisions of the old history.
+/// `watched` is their revision from before the request whose response has `current`.
+void Client::check_history(Index current, Index watched) {
+  if (std::exchange(watch_cluster_, cluster_.id) != cluster_.id ||
+      current < std::min(watched, watches_.revision()))
+    watches_.fail({Code::kUnavailable, "the cluster was restored or replaced"});
 }
 
 http2::Request Client::request_for(std::string_view method, std::string_view message,

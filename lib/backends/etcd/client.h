@@ -100,6 +100,7 @@ class Client {
   /// If `link` is the current one, ends its watches and sends further requests to the next address.
   void leave(LinkPtr link, const Status& cause);
   Status check_cluster(const Link& link, std::string_view message);
+  void check_history(Index current, Index watched);
   void pulse();
   void probe();
 
@@ -119,7 +120,8 @@ class Client {
   std::string token_;        // outlives its connection, because a login needs a leader
   bool needs_login_ = true;
   std::uint64_t logins_ = 0;
-  std::uint64_t watch_login_ = 0;  // whose token the watch stream has
+  std::uint64_t watch_login_ = 0;    // whose token the watch stream has
+  std::uint64_t watch_cluster_ = 0;  // the ID of the cluster that the watches began with
   bool probing_ = false;
   LinkPtr link_;
   WatchStream watches_;

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -36,6 +37,8 @@ struct Cluster {
   std::size_t preferred = 0;                  ///< the member that was connected last
   std::size_t addresses_per_member = 1;       ///< the most that a name has had
   std::uint64_t id = 0;                       ///< 0 until the first response
+  /// Of the credential files. Reset after a TLS failure, because they omit directories and the system's CAs.
+  std::optional<std::string> loaded_versions{};
 };
 
 }  // namespace discovery::backends::etcd

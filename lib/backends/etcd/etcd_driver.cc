@@ -152,7 +152,7 @@ class EtcdDriver final : public Driver {
     Result<Credentials> credentials = read_credentials(host_.env, url_, options, uses_tls_);
     if (!credentials.ok()) return credentials.status();
     cluster_.credentials = *std::move(credentials);
-    loaded_versions_ = std::move(versions);
+    cluster_.loaded_versions = std::move(versions);
     load_failures_.note_success();
     return {};
   }
@@ -198,7 +198,7 @@ class EtcdDriver final : public Driver {
 
  private:
   void refresh_credentials() {
-    if (credential_versions(url_, host_.options) == loaded_versions_) return;
+    if (credential_versions(url_, host_.options) == cluster_.loaded_versions) return;
     if (const Status status = load_credentials(host_.options);
         !status.ok() && load_failures_.note_failure(status))
       host_.env.log().write(Level::kWarn, name(), "keeping the previous credentials: " + status.message());
@@ -209,7 +209,6 @@ class EtcdDriver final : public Driver {
   const bool uses_tls_;
   const std::string prefix_;  // of keys and locks
   const std::string root_;    // of services
-  std::string loaded_versions_;
   base::RetryState load_failures_;
   Cluster cluster_;
   Client client_;        // for the program's keys, lookups and watches

@@ -162,9 +162,10 @@ Result<TxnResponse> decode_txn(std::string_view message) {
   return response;
 }
 
-std::string encode_watch(const KeySpan& span, Index from_revision) {
+std::string encode_watch(const KeySpan& span, Index from_revision, std::uint64_t id) {
   std::string create = span_message(span);
   codec::ProtobufWriter(create).field(3, from_revision);
+  codec::ProtobufWriter(create).field(7, id);
   std::string message;
   codec::ProtobufWriter(message).bytes(1, create);
   return message;

@@ -84,7 +84,7 @@ struct TxnResponse {
 };
 Result<TxnResponse> decode_txn(std::string_view message);
 
-std::string encode_watch(const KeySpan& span, Index from_revision);
+std::string encode_watch(const KeySpan& span, Index from_revision, std::uint64_t id);
 std::string encode_watch_cancellation(std::uint64_t id);
 
 struct WatchEvent {

@@ -1,9 +1,23 @@
 #include "lib/backends/etcd/streams.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
 namespace discovery::backends::etcd {
+namespace {
+
+/// Above those that a server assigns.
+constexpr std::uint64_t kFirstWatchId = std::uint64_t{1} << 40;
+
+Status cause_of_end(const WatchResponse& response) {
+  if (response.compacted != 0)
+    return base::failure(Code::kUnavailable, base::Reason::kCompacted, "its revision was compacted");
+  // etcd 3.4 says "permission denied" for an expired token too. The next listing tells them apart.
+  return {Code::kUnavailable, "etcd has cancelled it: " + std::string(response.reason)};
+}
+
+}  // namespace
 
 /// Shared with the connection, which may have queued events when the call is cancelled.
 struct Rpc::Receiver final : http2::StreamObserver {
@@ -83,55 +97,64 @@ void WatchStream::open(http2::ClientConnection& connection, http2::Request reque
   for (auto& [number, watch] : watches_) watch.id.reset();
   numbers_.clear();
   last_requested_ = 0;
-  creating_ = false;
+  requested_.clear();
+  takes_ids_ = false;
   create_next();
 }
 
 FollowerPtr WatchStream::add(const KeySpan& span, Index from_revision, OnWatch on_watch) {
+  revision_ = std::max(revision_, from_revision - 1);
   watches_.emplace(++last_added_, Entry{span, from_revision, std::move(on_watch)});
   create_next();
   return std::make_unique<Handle>(*this, last_added_);
 }
 
-/// One at a time, as in etcd's client: older proxies ignore a client's IDs, and respond in any order.
+/// One at a time until the server has used an ID of ours: proxies may assign their own, and respond in any
+/// order.
 void WatchStream::create_next() {
-  const auto next = watches_.upper_bound(last_requested_);
-  if (next == watches_.end() || std::exchange(creating_, true)) return;
-  last_requested_ = next->first;
-  rpc_->send(encode_watch(next->second.span, next->second.next_revision));
+  for (auto next = watches_.upper_bound(last_requested_);
+       rpc_ && next != watches_.end() && (takes_ids_ || requested_.empty()); ++next) {
+    last_requested_ = next->first;
+    requested_.insert(next->first);
+    rpc_->send(encode_watch(next->second.span, next->second.next_revision, kFirstWatchId + next->first));
+  }
+}
+
+void WatchStream::on_created(const WatchResponse& response) {
+  std::uint64_t number = response.id - kFirstWatchId;
+  takes_ids_ = takes_ids_ || requested_.contains(number);
+  if (!takes_ids_ && !requested_.empty()) number = *requested_.begin();
+  requested_.erase(number);
+  create_next();
+  const auto watch = watches_.find(number);
+  if (watch == watches_.end()) return rpc_->send(encode_watch_cancellation(response.id));
+  watch->second.id = response.id;
+  numbers_[response.id] = number;
 }
 
 void WatchStream::on_message(std::string_view message) {
   const Result<WatchResponse> response = decode_watch(message);
   if (!response.ok()) return fail(response.status());
   on_contact_();
+  if (response->created && response->cancelled && !requested_.empty()) {
+    // A refusal need not say which request it is for.
+    for (const std::uint64_t number : std::exchange(requested_, {})) end(number, cause_of_end(*response));
+    return create_next();
+  }
+  if (response->created && !response->cancelled && !numbers_.contains(response->id)) on_created(*response);
   const auto known = numbers_.find(response->id);
-  const bool is_new = response->created && creating_ && (response->cancelled || known == numbers_.end());
-  if (!is_new && known == numbers_.end()) return;
-  const std::uint64_t number = is_new ? last_requested_ : known->second;
-  const auto watch = watches_.find(number);
-  if (is_new) {
-    creating_ = false;
-    create_next();
-  }
-  if (is_new && !response->cancelled) {
-    if (watch == watches_.end()) return rpc_->send(encode_watch_cancellation(response->id));
-    watch->second.id = response->id;
-    numbers_[response->id] = number;
-  }
-  if (response->compacted != 0)
-    return end(number,
-               base::failure(Code::kUnavailable, base::Reason::kCompacted, "its revision was compacted"));
-  // etcd 3.4 says "permission denied" for an expired token too. The next listing tells them apart.
-  if (response->cancelled)
-    return end(number, {Code::kUnavailable, "etcd has cancelled it: " + std::string(response->reason)});
+  if (known == numbers_.end()) return;
+  if (response->cancelled || response->compacted != 0) return end(known->second, cause_of_end(*response));
   if (response->events.empty()) return;
-  watch->second.next_revision = response->events.back().entry.modified + 1;
-  OnWatch(watch->second.on_watch)(response);
+  Entry& watch = watches_.at(known->second);
+  watch.next_revision = response->events.back().entry.modified + 1;
+  revision_ = std::max(revision_, watch.next_revision - 1);
+  OnWatch(watch.on_watch)(response);
 }
 
 void WatchStream::fail(const Status& cause) {
   rpc_.reset();
+  revision_ = 0;
   while (!watches_.empty()) end(watches_.begin()->first, cause);
 }
 

@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string_view>
 
 #include "lib/backends/driver/driver.h"
@@ -51,6 +52,8 @@ class WatchStream {
   void open(http2::ClientConnection& connection, http2::Request request);
   bool is_open() const noexcept { return rpc_.has_value(); }
   bool empty() const noexcept { return watches_.empty(); }
+  /// The highest revision that a watch has reached since fail().
+  Index revision() const noexcept { return revision_; }
   /// The handle must end before this object. REQUIRES: is_open().
   FollowerPtr add(const KeySpan& span, Index from_revision, OnWatch on_watch);
   /// Ends the stream and all watches.
@@ -62,10 +65,11 @@ class WatchStream {
     KeySpan span;
     Index next_revision;
     OnWatch on_watch;
-    std::optional<std::uint64_t> id{};  ///< assigned by the server
+    std::optional<std::uint64_t> id{};  ///< confirmed by the server
   };
 
   void create_next();
+  void on_created(const WatchResponse& response);
   void on_message(std::string_view message);
   void end(std::uint64_t number, const Status& cause);
   void remove(std::uint64_t number);
@@ -75,7 +79,9 @@ class WatchStream {
   std::map<std::uint64_t, std::uint64_t> numbers_;  // by ID
   std::uint64_t last_added_ = 0;
   std::uint64_t last_requested_ = 0;
-  bool creating_ = false;  // last_requested_ has no response yet
+  std::set<std::uint64_t> requested_;  // the numbers of those that await their creation
+  bool takes_ids_ = false;             // the server has used an ID of ours
+  Index revision_ = 0;
   std::optional<Rpc> rpc_;
 };
 
