@@ -5,6 +5,7 @@ import json
 import pathlib
 import queue
 import socket
+import ssl
 import struct
 import threading
 import time
@@ -15,7 +16,7 @@ from contract import ONE, THREE, TWO
 from faults import in_background
 from harness.check import Run, eventually, expect, until
 from harness.network import free_ports
-from servers import Dns, Files, endpoint_slice, write_kubeconfig
+from servers import Dns, Files, endpoint_slice, make_certificate, write_kubeconfig
 
 
 class ScriptedApi(http.server.ThreadingHTTPServer):
@@ -55,10 +56,17 @@ class ScriptedApi(http.server.ThreadingHTTPServer):
         def log_message(self, *_):
             pass
 
-    def __init__(self, folder, user=None):
+    def __init__(self, folder, user=None, client_ca=None):
         super().__init__(("127.0.0.1", 0), self.Handler)
         self.requests, self.readiness, self.write_results = queue.Queue(), (200, {}), []
-        self.url = write_kubeconfig(f"{folder}/kubeconfig", f"http://127.0.0.1:{self.server_port}", user or {"token": "t"})
+        server, cluster = f"http{'s' if client_ca else ''}://127.0.0.1:{self.server_port}", {}
+        if client_ca:
+            certificate, key = make_certificate(folder)
+            tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=client_ca)
+            tls.load_cert_chain(certificate, key)
+            tls.verify_mode = ssl.CERT_REQUIRED
+            self.socket, cluster = tls.wrap_socket(self.socket, server_side=True), {"certificate-authority": certificate}
+        self.url = write_kubeconfig(f"{folder}/kubeconfig", server, user or {"token": "t"}, **cluster)
         threading.Thread(target=self.serve_forever, daemon=True).start()
         Run.cleanup.callback(self.shutdown)
 
@@ -361,6 +369,17 @@ def files_keep_instances_after_bad_edits(folder):
     actor.await_log("unusual characters")
 
 
+def files_refuse_a_repair_that_breaks_another_instance(folder):
+    web = pathlib.Path(folder, "web.hcl")
+    text = 'service { name = "web" address = "192.0.2.1" %s = 80 }\nservice { name = "web" address = "192.0.2.2" %s = 80 }'
+    web.write_text(text % ("port", "prot"))
+    actor = Actor(f"file://{web}")
+    actor("watch", "web", "web")
+    web.write_text(text % ("pot", "port"))
+    actor.await_stale("web", 5)
+    expect("the instances", addresses(actor.view("web")), [ONE])
+
+
 def files_keep_saved_views_while_invalid(folder):
     files = Files(folder)
     web = files.folder / "web.hcl"
@@ -424,5 +443,6 @@ CASES = [
     files_survive_mistakes,
     files_keep_instances_after_bad_edits,
     files_keep_saved_views_while_invalid,
+    files_refuse_a_repair_that_breaks_another_instance,
     wrong_urls_are_named,
 ]

@@ -39,7 +39,9 @@ class DefinitionReader {
     if (!instance_.address.empty() && !is_host(instance_.address))
       fail(value, "address must be an IP address or a host name, without a port");
     if (default_port_ != 0) instance_.port = default_port_;
-    if (!problem_.ok()) return {std::string(base::trim(instance_.name)), problem_};
+    if (!problem_.ok())
+      return {std::string(base::trim(instance_.name)), problem_, false,
+              instance_.name + '\0' + instance_.id + '\0' + instance_.address};
     return {instance_.name, instance_, has_checks_};
   }
 

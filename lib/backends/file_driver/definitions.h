@@ -14,6 +14,7 @@ struct Definition {
   std::string service{};  ///< its name; empty if that is what is wrong
   Result<Instance> instance;
   bool has_checks = false;
+  std::string identity{};  ///< of a broken one, to recognize it after an edit
 };
 
 /// Reads the `service` and `services` keys, and skips an agent's other settings. `path` is for messages, and

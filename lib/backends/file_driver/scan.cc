@@ -14,16 +14,16 @@ namespace {
 Status apply_edit(DefinitionFile& file, const std::string& path, const std::string& bytes,
                   const std::string& default_address) {
   bool had_services = false;
-  std::map<std::string_view, int> broken;  // by service
+  std::map<std::string_view, int> broken;  // by identity
   for (std::size_t i = 0; file.definitions && i < file.definitions->size(); ++i) {
     const Definition& each = (*file.definitions)[i];
     had_services = had_services || each.instance.ok();
-    if (!each.instance.ok()) ++broken[each.service];
+    if (!each.instance.ok()) ++broken[each.identity];
   }
   Result<std::vector<Definition>> read = read_definitions(path, bytes, default_address, had_services);
   if (!read.ok()) return read.status();
   for (const Definition& each : *read) {
-    if (had_services && !each.instance.ok() && --broken[each.service] < 0) return each.instance.status();
+    if (had_services && !each.instance.ok() && --broken[each.identity] < 0) return each.instance.status();
   }
   file.definitions = std::make_shared<const std::vector<Definition>>(*std::move(read));
   return {};
