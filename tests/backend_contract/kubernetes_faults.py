@@ -2,6 +2,7 @@
 
 import json
 import pathlib
+import shutil
 import time
 
 from actor import Actor, addresses
@@ -10,7 +11,7 @@ from faults import relays_behind_a_name
 from harness.check import eventually, expect
 from kubernetes_cases import pod
 from scripted_cases import ScriptedApi, counting_plugin, listing, versioned
-from servers import endpoint_slice, write_kubeconfig
+from servers import endpoint_slice, make_certificate, write_kubeconfig
 
 
 def lease(version, **spec):
@@ -167,7 +168,48 @@ def tries_each_address_of_the_api_server(folder):
     actor.await_addresses("web", [TWO])
 
 
+def uses_renewed_client_certificates(folder):
+    files, second, third = (make_certificate(folder, name) for name in ("first", "second", "third"))
+    trusted = pathlib.Path(folder, "clients.crt")
+    trusted.write_text("".join(pathlib.Path(pair[0]).read_text() for pair in (second, third)))
+    api = ScriptedApi(folder, {"client-certificate": files[0], "client-key": files[1]}, trusted)
+    actor = Actor(api.url)
+    actor.fails("unavailable", "", "watch", "web", "web")
+    # A proxy refuses the handshake; kube-apiserver answers 401.
+    request = None
+    for name, pair in ("second", second), ("third", third):
+        for source, target in zip(pair, files, strict=True):
+            shutil.copy(source, target)
+        if request:
+            request.answer(401, {})
+        request = api.next()
+        expect("the certificate", request.connection.getpeercert()["subject"][0][0][1], name)
+
+
+def reads_a_repaired_kubeconfig(folder):
+    api = ScriptedApi(folder, counting_plugin(folder))
+    pathlib.Path(folder, "plugin").write_text("#!/bin/sh\nexit 1")
+    actor = Actor(api.url)
+    actor.fails("unavailable", "credential plugin", "watch", "web", "web")
+    write_kubeconfig(f"{folder}/kubeconfig", f"http://127.0.0.1:{api.server_port}", {"token": "new"})
+    expect("the token", api.next().headers["Authorization"], "Bearer new")
+
+
+def a_holder_without_a_watch_notices_a_deletion(folder):
+    api = ScriptedApi(folder)
+    actor = Actor(api.url)
+    actor("session", ttl=9000)
+    api.write_results = [(200, {})] + [(404, {})] * 20
+    actor.send("lock", "job")
+    api.next().answer(200, listing(6, lease(6)))
+    expect("the lock", actor.reply()["code"], "ok")
+    api.next(watch="true").answer(429, {}, Retry_After="60")
+    api.next(watch=None).answer(200, listing(9))
+    eventually("the loss", lambda: actor.ask("holds", "job")["lost"], 3)
+
+
 CASES = [a_starting_server_is_an_outage, a_waiting_claim_outlives_refusals, renews_credentials_of_its_first_context,
          respects_a_deleted_lease_across_calls, a_status_code_proves_nothing_about_a_lease, a_throttled_watch_waits_and_resumes,
-         chooses_one_port_for_a_service, terminating_pods_are_the_last_resort]
-LONG = [a_probe_ends_no_watch_that_works, tries_each_address_of_the_api_server]
+         chooses_one_port_for_a_service, terminating_pods_are_the_last_resort, reads_a_repaired_kubeconfig]
+LONG = [a_probe_ends_no_watch_that_works, tries_each_address_of_the_api_server, uses_renewed_client_certificates,
+        a_holder_without_a_watch_notices_a_deletion]

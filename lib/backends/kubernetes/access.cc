@@ -71,6 +71,8 @@ Status AccessSource::read_files() {
 }
 
 void AccessSource::get(Callback<Access> done) {
+  if (needs_plugin_ && !plugin_)
+    (void)refresh(generation_, false);  // a failing plugin may have been replaced
   if (!needs_plugin_) return done(current());
   waiting_.push_back(std::move(done));
   if (plugin_) return;

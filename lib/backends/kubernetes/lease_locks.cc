@@ -41,7 +41,8 @@ class LeaseLocks::Observation final : private RecordObserver<Message> {
 
   /// Reads the Lease again, unless that is under way.
   void verify() {
-    if (std::exchange(is_current_, false)) informer_.list();
+    is_current_ = false;
+    if (!std::exchange(is_reading_, true)) informer_.list();
   }
 
   bool is_current() const noexcept { return is_current_; }
@@ -65,6 +66,7 @@ class LeaseLocks::Observation final : private RecordObserver<Message> {
     record_ = incoming_ ? std::optional(**incoming_) : std::nullopt;
     index_ = index;
     is_current_ = true;
+    is_reading_ = false;
     protection_.observe(record_.value_or(LeaseRecord()), std::exchange(after_gap_, false), now());
     auto& sightings = locks_.sightings_;
     if (sightings.size() >= kMaxSightings && !sightings.contains(name_))
@@ -77,7 +79,7 @@ class LeaseLocks::Observation final : private RecordObserver<Message> {
   }
 
   void on_error(const Status& cause) override {
-    is_current_ = false;
+    is_current_ = is_reading_ = false;
     expiry_->cancel();
     changed_(cause);
   }
@@ -89,6 +91,7 @@ class LeaseLocks::Observation final : private RecordObserver<Message> {
   std::optional<LeaseRecord> record_;
   Index index_ = 0;
   bool is_current_ = false;
+  bool is_reading_ = true;
   bool after_gap_ = false;
   LeaseProtection protection_;
   const std::unique_ptr<env::Timer> expiry_;
