@@ -89,6 +89,28 @@ def obeys_the_timeouts_of_resolv_conf(folder):
     eventually("a server that drops SRV queries", lambda: actor.found("a") == [ONE])
 
 
+def many_lost_queries_hide_no_record(_):
+    dns = ScriptedDns()
+    actor = Actor(f"dns://{dns.address}/")
+    names = [f"t{number:02}" for number in range(40)]
+    dns.zone = service("w", *((1, 1, name) for name in names))
+    for number, name in enumerate(names):
+        dns.zone.update({**host(name, f"192.0.2.{number}"), (name, AAAA): None})
+    expect("a server that drops AAAA queries", len(actor.found("w", timeout=8000)), 40)
+    dns.zone.update({(name, A): None for name in names[:35]})
+    expect("the last targets", len(actor.found("w", timeout=8000)), 5)
+
+
+def rotation_hides_no_record(folder):
+    replace_system_file(folder, "/etc/resolv.conf", "options rotate timeout:3\n")
+    dns, dead = three_targets()[0], ScriptedDns()
+    dead.zone = dict.fromkeys(dns.zone)
+    actor = Actor(f"dns://{dns.address},{dead.address}/test?family=ipv4")
+    for _ in range(2):
+        expect("with a dead server", actor.found("web"), [ONE, TWO, THREE])
+    expect("it has had its turn", bool(dead.asked))
+
+
 CASES = [a_lost_query_hides_no_record, a_failure_is_no_absence, addresses_serve_if_srv_fails, follows_unresolved_aliases,
          asks_in_parallel, uses_a_link_local_server, calls_the_best_priority_that_works]
-LONG = [obeys_the_timeouts_of_resolv_conf]
+LONG = [obeys_the_timeouts_of_resolv_conf, many_lost_queries_hide_no_record, rotation_hides_no_record]

@@ -1,7 +1,6 @@
 // dns://[SERVER]/DOMAIN: services from SRV, A and AAAA records.
 
 #include <algorithm>
-#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
@@ -22,8 +21,8 @@ constexpr std::uint32_t kMinRefreshSeconds = 1;
 constexpr std::uint32_t kMaxRefreshSeconds = 3600;
 /// So that a service which is about to appear does not wait for a zone's long negative TTL.
 constexpr std::uint32_t kMaxAbsenceSeconds = 30;
-/// Of one lookup. Each has a socket.
-constexpr std::size_t kMaxParallelQueries = 32;
+/// Of one lookup. Each has a socket. The second limit applies once lost queries have used up the first.
+constexpr std::size_t kParallelQueries = 32, kMaxParallelQueries = 128;
 /// A lookup goes on without queries that are this much later than the others.
 constexpr Duration kPatience = std::chrono::seconds(2);
 constexpr std::size_t kMaxSrvNames = 4096;
@@ -48,7 +47,8 @@ class QuerySet {
   const Answer* get(const dns::DomainName& name, dns::Type type) {
     const auto [entry, is_new] = queries_.try_emplace({name.wire(), type}, Query{{name, type}});
     if (is_new) {
-      waiting_.push_back(&entry->second);
+      // Some servers drop all AAAA queries, which must not hold up the others.
+      waiting_.emplace(type == dns::Type::kAaaa, &entry->second);
       advance();
     }
     return entry->second.answer ? &*entry->second.answer : nullptr;
@@ -65,9 +65,9 @@ class QuerySet {
   Duration now() const { return servers_.env.clock().monotonic(); }
 
   void advance() {
-    for (; running_ < kMaxParallelQueries && !waiting_.empty(); ++running_) {
-      Query& query = *waiting_.front();
-      waiting_.pop_front();
+    for (; running_ < limit_ && !waiting_.empty(); ++running_) {
+      Query& query = *waiting_.begin()->second;
+      waiting_.erase(waiting_.begin());
       query.exchange = std::make_unique<DnsExchange>(servers_, query.question,
                                                      [this, &query, begun = now()](Answer answer) {
                                                        if (answer.ok()) latency_ = now() - begun;
@@ -77,14 +77,18 @@ class QuerySet {
                                                        advance();
                                                      });
     }
-    if (!waiting_.empty()) return timer_->cancel();
-    timer_->start(running_ == 0 ? Duration() : kPatience + latency_, [this] { on_progress_(running_ > 0); });
+    timer_->start(running_ == 0 ? Duration() : kPatience + latency_, [this] {
+      if (waiting_.empty() || limit_ == kMaxParallelQueries) return on_progress_(running_ > 0);
+      limit_ = kMaxParallelQueries;
+      advance();
+    });
   }
 
   NameServers& servers_;
   const std::function<void(bool)> on_progress_;
   std::map<std::pair<std::string, dns::Type>, Query> queries_;
-  std::deque<Query*> waiting_;
+  std::multimap<bool, Query*> waiting_;
+  std::size_t limit_ = kParallelQueries;
   std::size_t running_ = 0;
   Duration latency_{};  // of the latest response
   const std::unique_ptr<env::Timer> timer_;

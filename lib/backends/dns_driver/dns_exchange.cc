@@ -21,6 +21,8 @@ std::string name_of(dns::Rcode code) {
 void NameServers::configure() {
   const Result<std::string> text = env.files().read("/etc/resolv.conf", std::size_t{1} << 20);
   config = read_resolver_config(text.ok() ? *text : "");
+  // Once for each lookup: a dead server's share of its queries would be overdue, and their targets left out.
+  if (config.rotate) ++preferred;
 }
 
 DnsExchange::DnsExchange(NameServers& shared, dns::QuestionEntry question, Callback<Answer> done)
@@ -42,7 +44,7 @@ void DnsExchange::begin_query() {
   failure_ = {};
   has_answer_ = false;
   attempts_ = 0;
-  first_server_ = shared_.config.rotate ? shared_.preferred++ : shared_.preferred;
+  first_server_ = shared_.preferred;
   id_ = static_cast<std::uint16_t>(shared_.env.random().next());
   begin_attempt();
 }
@@ -136,7 +138,7 @@ void DnsExchange::on_response(dns::Message response) {
 }
 
 void DnsExchange::on_answer(dns::Message response) {
-  if (!shared_.config.rotate) shared_.preferred = server_index();
+  shared_.preferred = server_index();
   RecordSet set = answers_of(response, question_);
   alias_ttl_ = set.ttl = std::min(set.ttl, alias_ttl_);
   if (!set.unresolved)

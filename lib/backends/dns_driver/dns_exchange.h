@@ -15,7 +15,7 @@ namespace discovery::backends {
 
 /// What the queries of one agent share. Threads: the loop's.
 struct NameServers {
-  /// Reads resolv.conf. Call it before the first query. Blocks on the disk.
+  /// Reads resolv.conf. Call it before each lookup. Blocks on the disk.
   void configure();
 
   env::Env& env;
