@@ -43,8 +43,10 @@ Async<Session> Agent::open_session(SessionSpec spec, const Call& call) {
 }
 
 Async<Unit> Agent::leave(const Call& call) {
+  Call limits = call;
+  if (!running_->core()->in_process() && limits.timeout == Duration::zero()) limits.timeout = 2 * kStopGrace;
   return running_->core()->ask<Unit>(
-      call, api::CallKind::kWrite, [](const node::Parts& parts, api::Completion<Unit> done) {
+      limits, api::CallKind::kWrite, [](const node::Parts& parts, api::Completion<Unit> done) {
         api::ModeStack::of(parts).leave([done = std::move(done)]() mutable { done(Unit{}); });
       });
 }

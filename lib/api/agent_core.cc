@@ -37,6 +37,8 @@ Status check_only_limits(const Call& call, const Call& scope) {
       "this call uses the token and datacenter of its object; set only Call::timeout and Call::stop");
 }
 
+void count_writes(const AgentCore& core, int change) noexcept { core.writes_ += change; }
+
 void report_thrown(const AgentCore* core) noexcept {
   if (core == nullptr || !core->on_loop()) return;
   LogSink& log = core->parts().env->log();

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <deque>
@@ -62,6 +63,9 @@ Status check_only_limits(const Call& call, const Call& scope);
 /// A callback of the host has thrown, right now: the log is told. `core` may be null.
 void report_thrown(const AgentCore* core) noexcept;
 
+/// Changes the number of the agent's writes that have begun and not completed.
+void count_writes(const AgentCore& core, int change) noexcept;
+
 /// The right and the duty to answer one call: its callback runs exactly once, on the executor of who called.
 /// Dropping it unanswered says that the agent has stopped. Threads: the loop's, but for that.
 template <class T>
@@ -98,6 +102,7 @@ class Completion {
                   std::stop_source&& stop, Work work) {
     const std::shared_ptr<State> state = completion.state_;
     state->write = kind == CallKind::kWrite;
+    if (state->write) count_writes(*state->core, 1);
     state->source = std::move(stop);
     state->stop.emplace(state->source.get_token(), GiveUp{state, &env});
     if (call.stop.stop_possible()) state->forward.emplace(call.stop, Forward{state->source});
@@ -143,6 +148,7 @@ class Completion {
       if (!done) return;
       Callback callback = std::move(done);
       done = nullptr;
+      if (write) count_writes(*core, -1);
       timer.reset();
       forward.reset();
       stop.reset();
@@ -232,6 +238,8 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   bool in_process() const noexcept { return in_process_; }
   /// Whether the loop runs without the host's help. Threads: any.
   bool has_own_thread() const noexcept { return has_own_thread_; }
+  /// Whether a write to the state in this process has not completed yet. Threads: any.
+  bool is_writing() const noexcept { return in_process_ && writes_ > 0; }
   /// Null unless a URL has selected a backend other than Consul's API. Threads: any may test it.
   DirectBackend* direct() const noexcept { return direct_; }
   /// Where callbacks run. Threads: any.
@@ -299,7 +307,10 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
     });
   }
 
+  friend void count_writes(const AgentCore& core, int change) noexcept;
+
   const base::ForkMark process_;
+  mutable std::atomic<int> writes_ = 0;
   const std::shared_ptr<Executor> host_;
   std::shared_ptr<Executor> executor_;
   bool in_process_ = true;           // as attach() has said, before there were handles

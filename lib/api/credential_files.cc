@@ -52,8 +52,8 @@ void CredentialFiles::poll() {
   LogSink& log = core_->parts().env->log();
   if (const Status status = stack.set_credentials(stack.options()); !status.ok()) {
     if (retry_.note_failure(status))
-      log.write(Level::kWarn, "api", "keeping the previous credentials: " + status.message());
-    return;
+      log.write(Level::kWarn, "api", "cannot load the changed credentials: " + status.message());
+    return stack.reload_token();
   }
   retry_.note_success();
   applied_ = versions;

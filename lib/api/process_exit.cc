@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <future>
 #include <mutex>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -51,10 +52,14 @@ bool run_on_loop(AgentCore& core, std::chrono::steady_clock::time_point deadline
 void flush_live_agents() {
   const auto deadline = std::chrono::steady_clock::now() + Agent::kStopGrace;
   const std::lock_guard lock(live_agents().mutex);
-  for (const LiveAgents::Entry& entry : live_agents().entries)
-    run_on_loop(*entry.core, deadline, [](AgentCore& core, UniqueFunction<void()> done) {
+  for (const LiveAgents::Entry& entry : live_agents().entries) {
+    const auto flush = [](AgentCore& core, UniqueFunction<void()> done) {
       ModeStack::of(core.parts()).flush(std::move(done));
-    });
+    };
+    if (!run_on_loop(*entry.core, deadline, flush)) continue;
+    while (entry.core->is_writing() && std::chrono::steady_clock::now() < deadline)
+      std::this_thread::sleep_for(std::chrono::milliseconds(1));
+  }
 }
 
 void stop_live_agents() {

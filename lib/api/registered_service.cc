@@ -96,13 +96,17 @@ RegisteredService::~RegisteredService() {
   });
 }
 
-void RegisteredService::begin() {
-  if (!core_->attached()) return;
+bool RegisteredService::begin() {
+  if (!core_->attached()) {
+    if (!core_->in_process()) ModeStack::of(core_->parts()).deregister_service(id(), call(), forget_result);
+    return false;
+  }
   owner_ = core_->own(id());
   for (const Function& function : definition_.functions) {
     running_.push_back(core_->function_checks().add(function.check_id, function.check, definition_.token));
   }
   if (has_lease()) lease_ = std::make_shared<Lease>(*core_, definition_, owner_);
+  return true;
 }
 
 Status RegisteredService::report(Health health, std::string text, std::string_view check_id) {
@@ -157,11 +161,25 @@ Async<Unit> RegisteredService::drain(Duration grace, std::string reason, const C
     draining_ = shared_from_this();
     core_->add(*this);
     ModeStack::of(core_->parts())
-        .set_maintenance(
-            id(), true, reason, call(kDrainStepTimeout),
-            [self = shared_from_this(), grace, done = std::move(done)](const Result<Unit>& result) mutable {
-              if (self->draining_) self->finish_drain(grace, result.status(), std::move(done));
-            });
+        .set_maintenance(id(), true, reason, call(kDrainStepTimeout),
+                         [self = shared_from_this(), grace, reason,
+                          done = std::move(done)](const Result<Unit>& result) mutable {
+                           self->repeat_maintenance(reason, result.status());
+                           if (self->draining_) self->finish_drain(grace, result.status(), std::move(done));
+                         });
+  });
+}
+
+void RegisteredService::repeat_maintenance(const std::string& reason, const Status& previous) {
+  constexpr Duration kPause = std::chrono::milliseconds(500);
+  if (previous.ok() || !draining_) return;
+  core_->post_after(kPause, [self = shared_from_this(), reason] {
+    if (!self->core_->owns(self->id(), self->owner_)) return;
+    ModeStack::of(self->core_->parts())
+        .set_maintenance(self->id(), true, reason, self->call(kDrainStepTimeout),
+                         [self, reason](const Result<Unit>& result) {
+                           self->repeat_maintenance(reason, result.status());
+                         });
   });
 }
 

@@ -37,7 +37,8 @@ class RegisteredService final : public Attached, public std::enable_shared_from_
 
   /// The agent has it: it is whose the id is from now on, its functions begin to run and its lease is
   /// renewed. Threads: the loop's.
-  void begin();
+  /// False if the agent is stopping, which removes the service.
+  bool begin();
 
   const std::string& id() const noexcept { return definition_.id; }
   Status report(Health health, std::string text, std::string_view check_id);
@@ -58,6 +59,7 @@ class RegisteredService final : public Attached, public std::enable_shared_from_
   template <class Work>
   Async<Unit> change(const Call& limits, Work work);
   /// Threads: the loop's.
+  void repeat_maintenance(const std::string& reason, const Status& previous);
   void finish_drain(Duration grace, const Status& maintenance, Completion<Unit> done);
   Call call(Duration timeout = {}) const { return {.token = definition_.token, .timeout = timeout}; }
   bool has_lease() const noexcept { return definition_.lease > Duration::zero(); }

@@ -99,7 +99,9 @@ Async<Unit> Registration::drain(Duration grace, std::string reason) {
 
 Async<Unit> Registration::deregister(const Call& call) {
   if (!service_) return Status(Code::kFailedPrecondition, "the registration was released");
-  return std::exchange(service_, nullptr)->deregister(call);
+  Async<Unit> operation = service_->deregister(call);
+  if (!operation.ready()) service_.reset();  // otherwise `call` is invalid
+  return operation;
 }
 
 Async<Unit> Registration::set_maintenance(bool enable, std::string reason, const Call& call) {
@@ -109,7 +111,9 @@ Async<Unit> Registration::set_maintenance(bool enable, std::string reason, const
 
 Async<Unit> Registration::drain(Duration grace, std::string reason, const Call& call) {
   if (!service_) return Status(Code::kFailedPrecondition, "the registration was released");
-  return std::exchange(service_, nullptr)->drain(grace, std::move(reason), call);
+  Async<Unit> operation = service_->drain(grace, std::move(reason), call);
+  if (!operation.ready()) service_.reset();
+  return operation;
 }
 
 void Registration::release() noexcept {
@@ -134,7 +138,7 @@ Async<Registration> Registry::add(const ServiceSpec& service, const Call& call) 
                                [held = std::move(prepared->held),
                                 done = std::move(done)](const Result<Unit>& result) mutable {
                                  if (!result.ok()) return done(result.status());
-                                 held->begin();
+                                 if (!held->begin()) return done(api::agent_stopped());
                                  done(Registration(std::move(held)));
                                });
       });
@@ -170,9 +174,9 @@ Async<std::vector<Registration>> Registry::add_all(const std::vector<ServiceSpec
                   std::vector<Registration> registrations;
                   registrations.reserve(held.size());
                   for (auto& service : held) {
-                    service->begin();
-                    registrations.push_back(Registration(std::move(service)));
+                    if (service->begin()) registrations.push_back(Registration(std::move(service)));
                   }
+                  if (registrations.size() < held.size()) return done(api::agent_stopped());
                   done(std::move(registrations));
                 });
       });

@@ -111,6 +111,13 @@ Status RemoteStack::set_credentials(AgentOptions options) {
   return {};
 }
 
+void RemoteStack::reload_token() {
+  const Result<std::string> token = read_token(options_);
+  if (!token.ok()) return;
+  backend_->set_token(*token);
+  if (program_->set_token(*token)) agent_->on_token_changed();
+}
+
 void RemoteStack::request(http1::ClientRequest request, const Call& call, Responded done) {
   const bool writes = request.method != "GET";
   const std::string_view target = request.target;
@@ -159,7 +166,10 @@ void RemoteStack::shutdown(Duration grace, UniqueFunction<void()> done) {
   // What was changed last, such as a service that was deregistered, shall still arrive.
   ended_ = std::move(done);
   patience_ = env_.make_timer();
-  patience_->start(grace, [this] { end(); });
+  patience_->start(grace, [this] {
+    env_.log().write(Level::kWarn, "remote", "stopping before the agent has confirmed all changes");
+    end();
+  });
   flush([this] { end(); });
 }
 

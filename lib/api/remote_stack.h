@@ -28,6 +28,7 @@ class RemoteStack final : public ModeStack {
   const AgentOptions& options() const override { return options_; }
   Status set_credentials(AgentOptions options) override;
   Status reload() override { return set_credentials(options_); }
+  void reload_token() override;
   Status readiness() override { return {}; }
   void leave(UniqueFunction<void()> done) override { flush(std::move(done)); }
   void flush(UniqueFunction<void()> done) override;

@@ -77,6 +77,7 @@ Result<std::unique_ptr<RunningAgent>> RunningAgent::start(node::MakeStack make,
   node::StackThread::Hooks hooks;
   hooks.begin = [raw = self.get()](env::Env& env, node::Stack& stack) { raw->begin(env, stack, true); };
   hooks.end = [core = self->core_] { core->detach(); };
+  hooks.is_busy = [core = self->core_] { return core->is_writing(); };
   auto thread = node::StackThread::start(environment, std::move(make), std::move(hooks));
   if (!thread.ok()) return thread.status();
   self->thread_ = *std::move(thread);

@@ -48,6 +48,7 @@ class ChannelSource : public Attached {
   }
   /// Ends without notifying the channel.
   void stop() {
+    if (failing_) core_->watch_errors().note_success();
     if (handle_) core_->remove(*this);
     handle_.reset();
   }

@@ -146,6 +146,55 @@ TEST_CASE_METHOD(SecuredAgent, "a registration that has timed out does not stay 
   CHECK_FALSE(is_registered());
 }
 
+TEST_CASE_METHOD(SecuredAgent, "dropping a registration does not remove its replacement") {
+  std::optional<Registration> previous = add_web(1h);
+  const auto next = program->registry().add({.name = "web"}).future();
+  previous.reset();
+  world.run_for(1s);
+  CHECK(is_passing());
+}
+
+TEST_CASE_METHOD(SecuredAgent, "a replacement that has timed out is undone") {
+  const Registration web = add_web(1h);
+  world.pause("agent", 3s);
+  const ServiceSpec other{.name = "web", .checks = {{.id = "extra", .probe = TtlCheck{.ttl = 1h}}}};
+  CHECK_FALSE(world.wait(program->registry().add(other, {.timeout = 1s})).ok());
+  world.run_for(15s);
+  CHECK(is_passing());
+}
+
+TEST_CASE_METHOD(SecuredAgent, "the lease does not wait behind reports") {
+  ServiceSpec spec{.name = "web", .lease = 6s};
+  for (int i = 0; i < 30; ++i)
+    spec.checks.push_back(
+        {.id = std::to_string(i), .probe = TtlCheck{.ttl = 1h}, .initial = Health::kPassing});
+  Registration web = take(program->registry().add(spec));
+  REQUIRE(becomes_passing(1s));
+  world.set_link({.min_delay = 200ms, .max_delay = 200ms});
+  for (const CheckSpec& check : spec.checks) REQUIRE(web.report(Health::kPassing, "", check.id).ok());
+  CHECK_FALSE(world.run_until([&] { return !is_passing(); }, 30s));
+}
+
+TEST_CASE_METHOD(SecuredAgent, "a drain takes effect after an outage") {
+  Registration web = add_web(1h);
+  CHECK_FALSE(world.wait(web.drain(1s, "", {.token = "other"})).ok());
+  world.pause("agent", 7s);
+  const auto drained = web.drain(1min).future();
+  world.run_for(20s);
+  CHECK(is_registered());
+  CHECK_FALSE(is_passing());
+}
+
+TEST_CASE_METHOD(SecuredAgent, "a service whose token was deleted leaves the catalog") {
+  std::optional<Registration> web = add_web(1h);
+  world.run_for(10s);
+  administer({"DELETE", "/v1/acl/token/" + accessor('4')});
+  web.reset();
+  take(program->set_token(secret('5')));
+  world.run_for(3s);
+  CHECK_FALSE(is_registered());
+}
+
 TEST_CASE_METHOD(SecuredAgent, "leave() waits for the changes of a remote agent") {
   (void)add_web(1h);
   take(program->leave());

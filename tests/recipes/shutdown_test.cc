@@ -10,6 +10,7 @@
 #include <discovery/lock.h>
 
 #include "tests/recipes/helpers.h"
+#include "tests/support/temporary_directory.h"
 
 namespace discovery::recipes_test {
 namespace {
@@ -61,11 +62,22 @@ TEST_CASE_METHOD(ThreadedSidecar, "work that was begun before the agent's destru
       });
       wait.wait();
     }
+    SECTION("a registration is in flight") {
+      agent->registry().add({.name = "web", .id = "second"}).then([](const auto&) {});
+    }
     SECTION("a drain is in progress") {
       web.drain(1h).then([](const auto&) {});
     }
   }
   CHECK(eventually([&] { return !has_web(); }));
+}
+
+TEST_CASE("an embedded agent completes its last write", "[shutdown]") {
+  const test::TemporaryDirectory folder;
+  auto agent = value_of(Agent::start({.data_dir = folder.path()}));
+  auto put = agent->kv().put("last", "words").future();
+  agent.reset();
+  CHECK(put.get().ok());
 }
 
 TEST_CASE_METHOD(ThreadedSidecar, "a leader hands over although its executor no longer runs", "[shutdown]") {

@@ -181,11 +181,17 @@ void AntiEntropy::start_push(SyncUnit& unit, Push&& push) {
   const auto* const entity = std::get_if<model::RegisterCommand>(&push.command);
   const bool own = push.token.empty() && (entity == nullptr || !entity->service);
   auto operation = own ? own_.apply(std::move(push.command))
-                       : backend_.apply(std::move(push.command),
+                       : backend_.apply(push.removal ? model::Command(push.command) : std::move(push.command),
                                         {.token = registration_token(push.token, options_.tokens)});
   await(std::move(operation),
         [this, &unit, number, push = std::move(push)](const Result<model::Outcome>& outcome) mutable {
-          settle(unit, push, outcome_of(outcome, push.removal));
+          const Status status = outcome_of(outcome, push.removal);
+          // The registration's token may have been deleted since.
+          if (push.removal && is_denied(status) && !std::exchange(push.token, {}).empty()) {
+            start_push(unit, std::move(push));
+          } else {
+            settle(unit, push, status);
+          }
           end_push(number);
         });
 }

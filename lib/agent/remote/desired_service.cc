@@ -38,6 +38,8 @@ void DesiredService::mark(const std::string& part) {
 }
 
 void DesiredService::report(const std::string& check, std::string status, std::string output, Duration now) {
+  constexpr std::size_t kMaxOutput = std::size_t{64} << 10;  // agents keep less, and refuse large requests
+  output.resize(std::min(output.size(), kMaxOutput));
   Report& latest = reports_.at(check);
   latest = {std::move(status), std::move(output), now, latest.ttl, true};
   mark(check);
@@ -54,6 +56,18 @@ void DesiredService::remove_check(const std::string& check) {
   mark(check);
 }
 
+/// First, because the agent syncs reports with the token of the registration.
+void DesiredService::register_again() {
+  std::erase(pending_, std::string());
+  pending_.emplace_front();
+}
+
+void DesiredService::undo(const model::ServiceSpec& other) {
+  for (const model::CheckSpec& check : other.checks) stray_checks_.insert(check.id);
+  for (const model::CheckSpec& check : spec_.checks) stray_checks_.erase(check.id);
+  register_again();
+}
+
 void DesiredService::expire(Duration now) {
   for (auto& [check, latest] : reports_) {
     if (now < latest.made + latest.ttl || check == lease_of(id_)) continue;
@@ -64,27 +78,28 @@ void DesiredService::expire(Duration now) {
 
 void DesiredService::observe(ObservedService seen, Duration now) {
   seen_ = std::move(seen);
+  wrong_.clear();
   if (seen_.owner != Owner::kSelf) return;
   expire(now);
-  if (maintenance_ && !seen_.checks.contains(maintenance_check())) mark(maintenance_check());
+  if (maintenance_ && !seen_.checks.contains(maintenance_check())) wrong_.insert(maintenance_check());
+  for (const std::string& check : stray_checks_) {
+    if (!seen_.checks.contains(check)) continue;
+    mark({});
+    mark(check);
+  }
   std::erase_if(pending_, [&](const std::string& part) {
     return !part.empty() && part != maintenance_check() && !reports_.contains(part) &&
            !seen_.checks.contains(part);
   });
-  bool lease_expired = false;
   for (const auto& [check, latest] : reports_) {
     const auto found = seen_.checks.find(check);
     if (found == seen_.checks.end()) {
-      if (std::erase(pending_, check) > 0) register_again();
+      if (std::erase(pending_, check) > 0) mark({});
     } else if (latest.enforced && found->second != latest.status) {
-      lease_expired |= check == lease_of(id_);
-      mark(check);
+      wrong_.insert(check);
     }
   }
-  if (!lease_expired) return;
-  // Last, so that the service is not passing in between.
-  std::erase(pending_, lease_of(id_));
-  mark(lease_of(id_));
+  for (const std::string& check : wrong_) mark(check);
 }
 
 void DesiredService::note_outage() {
@@ -93,6 +108,7 @@ void DesiredService::note_outage() {
 
 void DesiredService::note_result(const std::string& part, bool applied) {
   if (!applied) return mark(part);
+  wrong_.erase(part);
   if (!part.empty()) return;
   has_padded_notes_ = seen_.owner == Owner::kSelf && !has_padded_notes_;
   seen_.owner = Owner::kSelf;
@@ -126,11 +142,23 @@ model::ServiceSpec DesiredService::current_spec() const {
   return spec;
 }
 
+/// The lease waits for one other request at most. An expired one also waits for all wrong statuses, so that
+/// the service is not passing in between.
+std::string DesiredService::next_part() const {
+  if (seen_.owner != Owner::kSelf || pending_.front().empty()) return {};
+  const std::string lease = lease_of(id_);
+  const bool lease_waits = renewed_last_ || (wrong_.contains(lease) && wrong_.size() > 1);
+  const auto found =
+      std::ranges::find_if(pending_, [&](const std::string& part) { return (part == lease) != lease_waits; });
+  return found != pending_.end() ? *found : pending_.front();
+}
+
 std::optional<DesiredService::Step> DesiredService::next_step(Duration now) {
   expire(now);
   if (seen_.owner == Owner::kSuccessor || (seen_.owner == Owner::kSelf && pending_.empty()))
     return std::nullopt;
-  const std::string part = seen_.owner == Owner::kSelf ? pending_.front() : std::string();
+  const std::string part = next_part();
+  renewed_last_ = part == lease_of(id_);
   std::erase(pending_, part);
   if (part.empty()) {
     note_outage();  // a registration restarts the TTLs too

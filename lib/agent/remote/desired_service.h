@@ -3,6 +3,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 
 #include <discovery/types.h>
@@ -38,7 +39,9 @@ class DesiredService {
   /// No reason disables maintenance mode. `confirmed`: the agent has this change.
   void set_maintenance(std::optional<std::string> reason, bool confirmed);
   void remove_check(const std::string& check);
-  void register_again() { mark({}); }
+  void register_again();
+  /// The agent may have got this other definition, or may still get it.
+  void undo(const model::ServiceSpec& other);
   /// @}
 
   /// \name What the agent has
@@ -64,6 +67,7 @@ class DesiredService {
 
   void mark(const std::string& part);
   void expire(Duration now);
+  std::string next_part() const;
   model::ServiceSpec current_spec() const;
   std::string maintenance_check() const { return "_service_maintenance:" + id_; }
 
@@ -73,6 +77,9 @@ class DesiredService {
   std::optional<std::string> maintenance_;
   bool has_padded_notes_ = false;  ///< at the agent
   ObservedService seen_{Owner::kSelf};
+  std::set<std::string> stray_checks_;  ///< of definitions that were undone
+  std::set<std::string> wrong_;         ///< checks whose status differed at the latest read
+  bool renewed_last_ = false;
   std::deque<std::string> pending_;  ///< parts take turns, so that a busy or refused one blocks no other
 };
 

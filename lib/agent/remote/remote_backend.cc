@@ -163,6 +163,7 @@ class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
     options_.tls_server_name = fresh.tls_server_name;
     return {};
   }
+  void set_token(const std::string& token) { options_.token = token; }
   void set_decoder(AnswerDecoder decoder) { decoding_->set_decoder(decoder); }
   Link& link() const noexcept { return *link_; }
   LinkFacts facts() const {
@@ -517,6 +518,8 @@ std::unique_ptr<model::WatchHandle> RemoteBackend::watch(model::Query query, mod
                                                          model::Sink& sink) {
   return std::make_unique<Watch>(impl_, query, read, sink);
 }
+
+void RemoteBackend::set_token(const std::string& token) { impl_->set_token(token); }
 
 void RemoteBackend::set_decoder(AnswerDecoder decoder) { impl_->set_decoder(decoder); }
 

@@ -60,6 +60,7 @@ class RemoteBackend final : public model::Backend {
   /// Takes the token and the TLS settings of `options` for later requests and connections. Errors as
   /// create().
   Status set_credentials(const Options& options);
+  void set_token(const std::string& token);
 
   /// Replaces decode_answer(), which does not know the queries of the service mesh.
   void set_decoder(AnswerDecoder decoder);

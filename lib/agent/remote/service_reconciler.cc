@@ -55,7 +55,7 @@ void ServiceReconciler::add(model::ServiceSpec spec, const Call& call, Done done
 
 void ServiceReconciler::on_added(model::ServiceSpec spec, const std::string& token, const Status& status) {
   if (!status.ok() && status.code() != Code::kUnknownOutcome) return;
-  if (!status.ok() && desired_) return desired_->register_again();
+  if (!status.ok() && desired_) return desired_->undo(spec);
   claim_ = claim_of(spec, claim_.process);
   token_ = token;
   // Without a lease, the registration cannot be told from another process's.
@@ -65,14 +65,17 @@ void ServiceReconciler::on_added(model::ServiceSpec spec, const std::string& tok
   if (!status.ok()) return;
   desired_.emplace(std::move(spec), now());
   owner_ = Owner::kSelf;
+  ++generation_;
 }
 
 void ServiceReconciler::set_maintenance(std::optional<std::string> reason, const Call& call, Done done) {
-  enqueue(call, std::move(done), [this, reason = std::move(reason)](const Call& limits) {
-    read(limits, [this, reason, limits](const Status& status) {
-      status.ok() ? change_maintenance(reason, limits) : finish_call(status);
-    });
-  });
+  enqueue(call, std::move(done),
+          [this, reason = std::move(reason), generation = generation_](const Call& limits) {
+            if (generation != generation_) return finish_call({});
+            read(limits, [this, reason, limits](const Status& status) {
+              status.ok() ? change_maintenance(reason, limits) : finish_call(status);
+            });
+          });
 }
 
 void ServiceReconciler::change_maintenance(const std::optional<std::string>& reason, const Call& call) {
@@ -92,7 +95,8 @@ void ServiceReconciler::change_maintenance(const std::optional<std::string>& rea
 
 void ServiceReconciler::remove(const Call& call, Done done) {
   step_stop_.request_stop();
-  enqueue(call, std::move(done), [this](const Call& limits) {
+  enqueue(call, std::move(done), [this, generation = generation_](const Call& limits) {
+    if (generation != generation_) return finish_call({});
     desired_.reset();
     removing_since_ = now();
     deregister(limits, [this](const Status& status) { finish_call(status); });

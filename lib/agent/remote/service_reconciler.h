@@ -97,6 +97,7 @@ class ServiceReconciler final : private Link::Observer {
   std::optional<DesiredService> desired_;
   std::optional<Duration> removing_since_;
   Owner owner_ = Owner::kNobody;  ///< by the latest read
+  std::uint64_t generation_ = 0;  ///< counts registrations, so that a queued call cannot affect a later one
   bool needs_read_ = false;
   bool busy_ = false;
   bool was_down_ = false;

@@ -46,6 +46,7 @@ void StackThread::run(const std::function<void(Status)>& on_fatal) {
     env_->log().write(Level::kError, "api", broken.message());
     if (stack_ && hooks_.end) hooks_.end();
   }
+  busy_timer_.reset();
   stack_.reset();
   if (!broken.ok() && on_fatal) on_fatal(std::move(broken));
 }
@@ -70,6 +71,14 @@ void StackThread::join() {
 void StackThread::stop() {
   if (!stack_) return env_->stop();
   if (hooks_.end) hooks_.end();
+  shut_down_by(std::chrono::steady_clock::now() + kBusyGrace);
+}
+
+void StackThread::shut_down_by(std::chrono::steady_clock::time_point deadline) {
+  if (hooks_.is_busy && hooks_.is_busy() && std::chrono::steady_clock::now() < deadline) {
+    if (!busy_timer_) busy_timer_ = env_->make_timer();
+    return busy_timer_->start(std::chrono::milliseconds(1), [this, deadline] { shut_down_by(deadline); });
+  }
   // Stopped in a turn of its own: what was posted before, such as somebody's last words, is still run.
   stack_->shutdown(kStopGrace, [this] { env_->post([this] { env_->stop(); }); });
 }

@@ -23,12 +23,13 @@ class StackThread {
   struct Hooks {
     UniqueFunction<void(env::Env& env, Stack& stack)> begin{};  ///< it serves; before start() returns
     UniqueFunction<void()> end{};                               ///< it goes: let go of everything
+    std::function<bool()> is_busy{};  ///< after `end`: delays the shutdown, by kBusyGrace at most
   };
 
   /// Returns when the stack serves. Blocks: until then. After a failure nothing is left behind.
   static Result<std::unique_ptr<StackThread>> start(const Environment& environment, MakeStack make,
                                                     Hooks hooks);
-  /// Stops in order. Blocks: at most kStopGrace and some milliseconds.
+  /// Stops in order. Blocks: at most kBusyGrace, kStopGrace and some milliseconds.
   ~StackThread();
   /// Stops as the destructor does.
   void join();
@@ -40,6 +41,7 @@ class StackThread {
 
   /// How long requests that are being answered may take when it stops.
   static constexpr Duration kStopGrace = std::chrono::seconds(1);
+  static constexpr Duration kBusyGrace = std::chrono::milliseconds(750);
 
  private:
   StackThread(std::unique_ptr<env::AsioEnv> env, Hooks hooks)
@@ -49,10 +51,12 @@ class StackThread {
   void run(const std::function<void(Status)>& on_fatal);
   Status build(MakeStack& make);
   void stop();
+  void shut_down_by(std::chrono::steady_clock::time_point deadline);
 
   const std::unique_ptr<env::AsioEnv> env_;
   Hooks hooks_;
   std::unique_ptr<Stack> stack_;  // the loop's
+  std::unique_ptr<env::Timer> busy_timer_;
   std::thread thread_;
 };
 
