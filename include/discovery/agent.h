@@ -93,8 +93,8 @@ class DISCOVERY_EXPORT Agent {
   /// without, it checks once. The error names the cause.
   Async<Unit> ready(const Call& call = {}) const;
   /// Leaves the cluster for good: a server hands over leadership and gives up its vote. Destroy the agent
-  /// afterwards. A server that is only destroyed stays a voter. Does nothing in embedded mode. In remote mode
-  /// it waits for the changes in progress, by default for up to 2 s.
+  /// afterwards. A server that is only destroyed stays a voter. In embedded and remote mode it waits for the
+  /// changes in progress, by default for up to 2 s.
   Async<Unit> leave(const Call& call = {});
   /// The members and the leader. Changes show within about half a second.
   Watch<ClusterView> watch_cluster() const;

@@ -117,7 +117,7 @@ discovery_code discovery_agent_set_token(discovery_agent* agent, const char* tok
                                          const discovery_call* call);
 /// Reads the token, certificate and configuration files again.
 discovery_code discovery_agent_reload(discovery_agent* agent, const discovery_call* call);
-/// Leaves the cluster for good. In remote mode it waits for changes in progress; embedded, it does nothing.
+/// Leaves the cluster for good. In remote and embedded mode it waits for changes in progress.
 discovery_code discovery_agent_leave(discovery_agent* agent, const discovery_call* call);
 /// The address of the `http_listen` listener, or "". Valid as long as the agent.
 const char* discovery_agent_http_address(const discovery_agent* agent);

@@ -1,3 +1,5 @@
+#include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include <discovery/agent.h>
@@ -18,6 +20,19 @@ Async<Unit> change_settings(api::AgentCore& core, std::function<Status(api::Mode
         core.announce_settings();
         status.ok() ? done(Unit{}) : done(status);
       });
+}
+
+/// Completes leave() once no other change is in progress.
+void await_changes(api::AgentCore& core, Duration deadline, api::Completion<Unit> done) {
+  constexpr Duration kPollInterval = std::chrono::milliseconds(10);
+  if (!core.attached()) return;
+  if (!core.is_writing(/*ignored=*/1) && !api::ModeStack::of(core.parts()).has_unsent_changes())
+    return done(Unit{});
+  if (core.parts().env->clock().monotonic() >= deadline)
+    return done(Status(Code::kUnknownOutcome, "some changes have not been confirmed"));
+  core.post_after(kPollInterval, [&core, deadline, done = std::move(done)]() mutable {
+    await_changes(core, deadline, std::move(done));
+  });
 }
 
 }  // namespace
@@ -43,11 +58,20 @@ Async<Session> Agent::open_session(SessionSpec spec, const Call& call) {
 }
 
 Async<Unit> Agent::leave(const Call& call) {
+  api::AgentCore& core = *running_->core();
+  const Duration patience = call.timeout > Duration::zero()
+                                ? std::min<Duration>(call.timeout, std::chrono::hours(24))
+                                : 2 * kStopGrace;
   Call limits = call;
-  if (!running_->core()->in_process() && limits.timeout == Duration::zero()) limits.timeout = 2 * kStopGrace;
-  return running_->core()->ask<Unit>(
-      limits, api::CallKind::kWrite, [](const node::Parts& parts, api::Completion<Unit> done) {
-        api::ModeStack::of(parts).leave([done = std::move(done)]() mutable { done(Unit{}); });
+  if (!core.in_process()) limits.timeout = patience;
+  return core.ask<Unit>(
+      limits, api::CallKind::kWrite, [&core, patience](const node::Parts& parts, api::Completion<Unit> done) {
+        api::ModeStack& stack = api::ModeStack::of(parts);
+        const bool is_member = stack.options().mode == Mode::kClient || stack.options().mode == Mode::kServer;
+        stack.leave([&core, is_member, deadline = parts.env->clock().monotonic() + patience,
+                     done = std::move(done)]() mutable {
+          is_member ? done(Unit{}) : await_changes(core, deadline, std::move(done));
+        });
       });
 }
 

@@ -14,6 +14,7 @@
 #include <stop_token>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include <discovery/async.h>
 #include <discovery/env.h>
@@ -239,7 +240,7 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   /// Whether the loop runs without the host's help. Threads: any.
   bool has_own_thread() const noexcept { return has_own_thread_; }
   /// Whether a write to the state in this process has not completed yet. Threads: any.
-  bool is_writing() const noexcept { return in_process_ && writes_ > 0; }
+  bool is_writing(int ignored = 0) const noexcept { return in_process_ && writes_ > ignored; }
   /// Null unless a URL has selected a backend other than Consul's API. Threads: any may test it.
   DirectBackend* direct() const noexcept { return direct_; }
   /// Where callbacks run. Threads: any.
@@ -266,6 +267,11 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   std::uint64_t own(const std::string& service_id) { return owners_[service_id] = ++last_owner_; }
   bool owns(const std::string& service_id, std::uint64_t number) const;
   void disown(const std::string& service_id, std::uint64_t number);
+  /// While an ID is being registered, it is not known who will own it.
+  void begin_adding(const std::string& service_id) { ++additions_[service_id].running; }
+  void end_adding(const std::string& service_id);
+  /// Runs `task` once the ID's owner is known, or when the agent stops.
+  void when_owner_known(const std::string& service_id, UniqueFunction<void()> task);
   /// Deregisters every service that has an owner.
   void deregister_all();
   /// @}
@@ -328,6 +334,11 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   std::optional<env::DelayedTasks> delayed_;
   std::map<std::string, std::uint64_t> owners_;  // by the ids of services
   std::uint64_t last_owner_ = 0;
+  struct Additions {
+    int running = 0;
+    std::vector<UniqueFunction<void()>> waiting;
+  };
+  std::map<std::string, Additions> additions_;
 };
 
 }  // namespace discovery::api

@@ -35,6 +35,8 @@ class ModeStack : public node::Stack {
   virtual void leave(UniqueFunction<void()> done) = 0;
   /// Calls `done` once the changes that have begun have left this process, or drops it if the agent stops.
   virtual void flush(UniqueFunction<void()> done) { done(); }
+  /// Whether a change has failed, and is being retried.
+  virtual bool has_unsent_changes() const { return false; }
   /// Calls the HTTP API. `call.stop` is requested on the loop only, and may drop `done`.
   virtual void request(http1::ClientRequest request, const Call& call, Responded done) = 0;
   /// The token of calls that have none.

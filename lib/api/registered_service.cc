@@ -25,9 +25,11 @@ void forget_result(const Result<Unit>&) {}
 /// Deregisters a service, unless it has a newer owner. Threads: the loop's.
 void remove_service(AgentCore& core, const std::string& id, std::uint64_t owner, const Call& call,
                     Async<Unit>::Callback done) {
-  if (!core.owns(id, owner)) return done(Unit());
-  core.disown(id, owner);
-  ModeStack::of(core.parts()).deregister_service(id, call, std::move(done));
+  core.when_owner_known(id, [&core, id, owner, call, done = std::move(done)]() mutable {
+    if (!core.owns(id, owner)) return done(Unit());
+    core.disown(id, owner);
+    ModeStack::of(core.parts()).deregister_service(id, call, std::move(done));
+  });
 }
 
 }  // namespace
@@ -98,7 +100,7 @@ RegisteredService::~RegisteredService() {
 
 bool RegisteredService::begin() {
   if (!core_->attached()) {
-    if (!core_->in_process()) ModeStack::of(core_->parts()).deregister_service(id(), call(), forget_result);
+    ModeStack::of(core_->parts()).deregister_service(id(), call(), forget_result);
     return false;
   }
   owner_ = core_->own(id());
@@ -135,12 +137,15 @@ Status RegisteredService::report(Health health, std::string text, std::string_vi
 template <class Work>
 Async<Unit> RegisteredService::change(const Call& limits, Work work) {
   if (Status status = check_only_limits(limits, call()); !status.ok()) return status;
-  return core_->ask<Unit>(limits, CallKind::kWrite,
-                          [self = shared_from_this(), work = std::move(work)](const AgentCore::Parts& parts,
-                                                                              Completion<Unit> done) mutable {
-                            self->core_->owns(self->id(), self->owner_) ? work(*parts.local, std::move(done))
-                                                                        : done(Unit());
-                          });
+  return core_->ask<Unit>(
+      limits, CallKind::kWrite,
+      [self = shared_from_this(), work = std::move(work)](const AgentCore::Parts& parts,
+                                                          Completion<Unit> done) mutable {
+        self->core_->when_owner_known(self->id(), [self, &parts, work = std::move(work),
+                                                   done = std::move(done)]() mutable {
+          self->core_->owns(self->id(), self->owner_) ? work(*parts.local, std::move(done)) : done(Unit());
+        });
+      });
 }
 
 Async<Unit> RegisteredService::set_maintenance(bool enable, std::string reason, const Call& limits) {
@@ -173,14 +178,15 @@ Async<Unit> RegisteredService::drain(Duration grace, std::string reason, const C
 void RegisteredService::repeat_maintenance(const std::string& reason, const Status& previous) {
   constexpr Duration kPause = std::chrono::milliseconds(500);
   if (previous.ok() || !draining_) return;
-  core_->post_after(kPause, [self = shared_from_this(), reason] {
+  const auto repeat = [self = shared_from_this(), reason] {
     if (!self->core_->owns(self->id(), self->owner_)) return;
     ModeStack::of(self->core_->parts())
         .set_maintenance(self->id(), true, reason, self->call(kDrainStepTimeout),
                          [self, reason](const Result<Unit>& result) {
                            self->repeat_maintenance(reason, result.status());
                          });
-  });
+  };
+  core_->post_after(kPause, [this, repeat] { core_->when_owner_known(id(), repeat); });
 }
 
 /// The service is removed even if maintenance mode could not be enabled.

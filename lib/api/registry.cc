@@ -132,11 +132,13 @@ Async<Registration> Registry::add(const ServiceSpec& service, const Call& call) 
           const AgentCore::Parts&, Completion<Registration> done) mutable {
         call.stop = done.stop_token();
         std::vector<model::ServiceSpec> specs;
+        core->begin_adding(prepared->held->id());
         specs.push_back(std::move(prepared->spec));
         api::ModeStack::of(core->parts())
             .register_services(std::move(specs), call,
-                               [held = std::move(prepared->held),
+                               [core, held = std::move(prepared->held),
                                 done = std::move(done)](const Result<Unit>& result) mutable {
+                                 core->end_adding(held->id());
                                  if (!result.ok()) return done(result.status());
                                  if (!held->begin()) return done(api::agent_stopped());
                                  done(Registration(std::move(held)));
@@ -166,19 +168,22 @@ Async<std::vector<Registration>> Registry::add_all(const std::vector<ServiceSpec
           const AgentCore::Parts&, Completion<std::vector<Registration>> done) mutable {
         // A stop would also cancel the rollback at a remote agent.
         call.stop = core->in_process() ? done.stop_token() : std::stop_token();
+        for (const auto& service : batch->held) core->begin_adding(service->id());
         api::ModeStack::of(core->parts())
-            .register_services(
-                std::move(batch->specs), call,
-                [held = std::move(batch->held), done = std::move(done)](const Result<Unit>& result) mutable {
-                  if (!result.ok()) return done(result.status());
-                  std::vector<Registration> registrations;
-                  registrations.reserve(held.size());
-                  for (auto& service : held) {
-                    if (service->begin()) registrations.push_back(Registration(std::move(service)));
-                  }
-                  if (registrations.size() < held.size()) return done(api::agent_stopped());
-                  done(std::move(registrations));
-                });
+            .register_services(std::move(batch->specs), call,
+                               [core, held = std::move(batch->held),
+                                done = std::move(done)](const Result<Unit>& result) mutable {
+                                 for (const auto& service : held) core->end_adding(service->id());
+                                 if (!result.ok()) return done(result.status());
+                                 std::vector<Registration> registrations;
+                                 registrations.reserve(held.size());
+                                 for (auto& service : held) {
+                                   if (service->begin())
+                                     registrations.push_back(Registration(std::move(service)));
+                                 }
+                                 if (registrations.size() < held.size()) return done(api::agent_stopped());
+                                 done(std::move(registrations));
+                               });
       });
 }
 

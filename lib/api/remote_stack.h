@@ -29,6 +29,7 @@ class RemoteStack final : public ModeStack {
   Status set_credentials(AgentOptions options) override;
   Status reload() override { return set_credentials(options_); }
   void reload_token() override;
+  bool has_unsent_changes() const override { return agent_->is_removing(); }
   Status readiness() override { return {}; }
   void leave(UniqueFunction<void()> done) override { flush(std::move(done)); }
   void flush(UniqueFunction<void()> done) override;

@@ -48,7 +48,10 @@ TEST_CASE("a refused registration fails and is rolled back", "[refusal]") {
   change_acls(fleet, {.verb = model::AclVerb::kDelete, .ids = {token.accessor}});
   CHECK(code_of(fleet, first.set_maintenance(true)) == "unauthenticated");
   CHECK(code_of(fleet, first.drain(1s)) == "unauthenticated");
-  CHECK(code_of(fleet, second.deregister()) == "unauthenticated");
+  CHECK(code_of(fleet, second.deregister()) == "ok");  // with the agent's token
+  CHECK(value_of(fleet,
+                 registry.find("web", {.passing_only = false, .read = {.call = {.token = kFleetRootToken}}}))
+            .value->empty());
 }
 
 TEST_CASE("a missing node:write is reported, but not by the agent API", "[refusal]") {

@@ -148,7 +148,9 @@ TEST_CASE_METHOD(SecuredAgent, "a registration that has timed out does not stay 
 
 TEST_CASE_METHOD(SecuredAgent, "dropping a registration does not remove its replacement") {
   std::optional<Registration> previous = add_web(1h);
-  const auto next = program->registry().add({.name = "web"}).future();
+  world.set_link({.min_delay = 10ms, .max_delay = 10ms});
+  const auto next = program->registry().add_all({{.name = "web"}, {.name = "other"}}).future();
+  world.run_for(GENERATE(0ms, 30ms));
   previous.reset();
   world.run_for(1s);
   CHECK(is_passing());
@@ -201,6 +203,13 @@ TEST_CASE_METHOD(SecuredAgent, "leave() waits for the changes of a remote agent"
   program.reset();
   world.run_for(1s);
   CHECK_FALSE(is_registered());
+}
+
+TEST_CASE_METHOD(SecuredAgent, "leave() fails while a deregistration cannot be sent") {
+  std::optional<Registration> web = add_web(1h);
+  agent.reset();
+  web.reset();
+  CHECK(world.wait(program->leave()).status().code() == Code::kUnknownOutcome);
 }
 
 TEST_CASE_METHOD(SecuredAgent, "waits for the end of a term or a loop can be stopped") {

@@ -186,13 +186,18 @@ void AntiEntropy::start_push(SyncUnit& unit, Push&& push) {
   await(std::move(operation),
         [this, &unit, number, push = std::move(push)](const Result<model::Outcome>& outcome) mutable {
           const Status status = outcome_of(outcome, push.removal);
-          // The registration's token may have been deleted since.
-          if (push.removal && is_denied(status) && !std::exchange(push.token, {}).empty()) {
-            start_push(unit, std::move(push));
-          } else {
+          if (!push.removal || !is_denied(status) || push.token.empty()) {
             settle(unit, push, status);
+            return end_push(number);
           }
-          end_push(number);
+          // The registration's token may have been deleted since.
+          auto repeated = own_.apply(std::move(push.command));
+          await(std::move(repeated), [this, &unit, number, status,
+                                      push = std::move(push)](const Result<model::Outcome>& second) mutable {
+            const Status result = outcome_of(second, true);
+            settle(unit, push, is_refusal(result) ? status : result);
+            end_push(number);
+          });
         });
 }
 

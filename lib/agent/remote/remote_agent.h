@@ -54,6 +54,8 @@ class RemoteAgent final : public model::LocalAgent {
   void on_token_changed();
   /// Repeats failed changes without their pause. Threads: the loop's.
   void retry_now();
+  /// Whether a deregistration is still being retried. Threads: the loop's.
+  bool is_removing() const;
 
  private:
   class Impl;

@@ -12,6 +12,7 @@ namespace {
 
 /// For requests that no caller waits for. Longer than an agent waits for a leader.
 constexpr Duration kStepTimeout = std::chrono::seconds(10);
+constexpr Duration kShortestStepTimeout = std::chrono::seconds(1);
 /// How long a removal is repeated while its token is refused.
 constexpr Duration kRefusedRemovalLimit = std::chrono::hours(1);
 
@@ -55,6 +56,7 @@ void ServiceReconciler::add(model::ServiceSpec spec, const Call& call, Done done
 
 void ServiceReconciler::on_added(model::ServiceSpec spec, const std::string& token, const Status& status) {
   if (!status.ok() && status.code() != Code::kUnknownOutcome) return;
+  undo_again_ |= !status.ok();
   if (!status.ok() && desired_) return desired_->undo(spec);
   claim_ = claim_of(spec, claim_.process);
   token_ = token;
@@ -65,17 +67,14 @@ void ServiceReconciler::on_added(model::ServiceSpec spec, const std::string& tok
   if (!status.ok()) return;
   desired_.emplace(std::move(spec), now());
   owner_ = Owner::kSelf;
-  ++generation_;
 }
 
 void ServiceReconciler::set_maintenance(std::optional<std::string> reason, const Call& call, Done done) {
-  enqueue(call, std::move(done),
-          [this, reason = std::move(reason), generation = generation_](const Call& limits) {
-            if (generation != generation_) return finish_call({});
-            read(limits, [this, reason, limits](const Status& status) {
-              status.ok() ? change_maintenance(reason, limits) : finish_call(status);
-            });
-          });
+  enqueue(call, std::move(done), [this, reason = std::move(reason)](const Call& limits) {
+    read(limits, [this, reason, limits](const Status& status) {
+      status.ok() ? change_maintenance(reason, limits) : finish_call(status);
+    });
+  });
 }
 
 void ServiceReconciler::change_maintenance(const std::optional<std::string>& reason, const Call& call) {
@@ -95,8 +94,7 @@ void ServiceReconciler::change_maintenance(const std::optional<std::string>& rea
 
 void ServiceReconciler::remove(const Call& call, Done done) {
   step_stop_.request_stop();
-  enqueue(call, std::move(done), [this, generation = generation_](const Call& limits) {
-    if (generation != generation_) return finish_call({});
+  enqueue(call, std::move(done), [this](const Call& limits) {
     desired_.reset();
     removing_since_ = now();
     deregister(limits, [this](const Status& status) { finish_call(status); });
@@ -176,9 +174,11 @@ void ServiceReconciler::advance() {
 
 void ServiceReconciler::reconcile() {
   const auto next = [this](const Status& status) { finish_step(status); };
+  step_began_ = now();
   const Call patient{.token = token_, .timeout = kStepTimeout};
   if (recheck_at_ && now() >= *recheck_at_) {
     recheck_at_.reset();
+    if (std::exchange(undo_again_, false) && desired_) desired_->register_again();
     needs_read_ = true;
     if (!desired_ && !removing_since_ && !claim_.notes.empty()) removing_since_ = now();
   }
@@ -190,7 +190,7 @@ void ServiceReconciler::reconcile() {
   step_stop_ = std::stop_source();
   quick.stop = step_stop_.get_token();
   if (const Duration lease = desired_->lease(); lease > Duration::zero())
-    quick.timeout = std::clamp<Duration>(lease / 3, std::chrono::seconds(1), kStepTimeout);
+    quick.timeout = std::clamp<Duration>(lease / 3, kShortestStepTimeout, kStepTimeout);
   if (needs_read_) return read(quick, next);
   std::optional<DesiredService::Step> step = desired_->next_step(now());
   if (!step) return settle();
@@ -249,7 +249,9 @@ void ServiceReconciler::finish_step(const Status& status) {
   const bool is_new = retry_.note_failure(status);
   if (is_first && status.code() == Code::kNotFound) return advance();  // the agent has lost the service
   if (is_new && link_.up()) log(Level::kWarn, "cannot update the agent, retrying: " + status.message());
-  timer_->start(retry_.next_delay(link_.env().random()), [this] {
+  const Duration next_attempt = step_began_ + retry_.next_delay(link_.env().random());
+  const bool timed_out = now() - step_began_ >= kShortestStepTimeout;  // that was pause enough
+  timer_->start(timed_out ? Duration::zero() : std::max(next_attempt - now(), Duration::zero()), [this] {
     if (link_.up()) advance();  // otherwise on_up() does
   });
   complete(std::exchange(waiter_, nullptr), status);

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <cstdint>
 #include <functional>
 #include <list>
 #include <memory>
@@ -53,6 +52,7 @@ class ServiceReconciler final : private Link::Observer {
   void remove_check(const std::string& check, Done done);
   /// @}
 
+  bool is_removing() const noexcept { return removing_since_.has_value(); }
   /// Compares with the agent's state now.
   void verify();
   /// Skips the pause after a failure.
@@ -97,7 +97,8 @@ class ServiceReconciler final : private Link::Observer {
   std::optional<DesiredService> desired_;
   std::optional<Duration> removing_since_;
   Owner owner_ = Owner::kNobody;  ///< by the latest read
-  std::uint64_t generation_ = 0;  ///< counts registrations, so that a queued call cannot affect a later one
+  Duration step_began_{};
+  bool undo_again_ = false;  ///< at `recheck_at_`
   bool needs_read_ = false;
   bool busy_ = false;
   bool was_down_ = false;

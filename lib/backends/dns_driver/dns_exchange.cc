@@ -22,7 +22,7 @@ void NameServers::configure() {
   const Result<std::string> text = env.files().read("/etc/resolv.conf", std::size_t{1} << 20);
   config = read_resolver_config(text.ok() ? *text : "");
   // Once for each lookup: a dead server's share of its queries would be overdue, and their targets left out.
-  if (config.rotate) ++preferred;
+  if (config.rotate) preferred = rotations++;
 }
 
 DnsExchange::DnsExchange(NameServers& shared, dns::QuestionEntry question, Callback<Answer> done)

@@ -24,6 +24,7 @@ struct NameServers {
   AddressRotation addresses{};  ///< of servers that are given by name
   ResolverConfig config{};
   std::size_t preferred = 0;  ///< the server that answered last
+  std::size_t rotations = 0;
 };
 
 /// One question to the name servers in turn: over UDP, and over TCP if the response may be incomplete. It
