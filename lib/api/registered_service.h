@@ -31,7 +31,7 @@ class RegisteredService final : public Attached, public std::enable_shared_from_
   };
 
   RegisteredService(std::shared_ptr<AgentCore> core, Definition definition);
-  ~RegisteredService();
+  ~RegisteredService() override;
   RegisteredService(const RegisteredService&) = delete;
   RegisteredService& operator=(const RegisteredService&) = delete;
 

@@ -68,7 +68,7 @@ class Server(Process):
         return any(path.read_bytes() == content for path in self.raft.glob("damaged/*/*"))
 
     def recover(self, *others):
-        peers = [{"id": (each.raft.parent / "node-id").read_text(), "address": f"{each.address}:8300"} for each in (self, *others)]
+        peers = [{"id": (one.raft.parent / "node-id").read_text(), "address": f"{one.address}:8300"} for one in (self, *others)]
         (self.raft / "peers.json").write_text(json.dumps(peers))
         self.start()
 

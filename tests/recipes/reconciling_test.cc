@@ -29,7 +29,7 @@ struct SecuredAgent {
   T take(Async<T> operation) {
     return value_of(world.wait(std::move(operation)));
   }
-  void administer(ApiRequest request) { REQUIRE(take(agent->request(std::move(request))).status == 200); }
+  void administer(const ApiRequest& request) { REQUIRE(take(agent->request(request)).status == 200); }
   Registration add_web(Duration ttl) {
     Registration web = take(
         program->registry().add({.name = "web", .checks = {{.probe = TtlCheck{.ttl = ttl}}}, .lease = 6s}));

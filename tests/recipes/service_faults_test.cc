@@ -110,8 +110,9 @@ class FaultyService {
         .name = "web", .id = copy.id, .checks = {{.probe = TtlCheck{.ttl = 10h}}}, .lease = 6s};
     repeat("a registration", [&] {
       Result<Registration> added = wait(registry.add(spec));
-      if (added.ok()) copy.registration = *std::move(added);
-      return added.ok();
+      if (!added.ok()) return false;
+      copy.registration = *std::move(added);
+      return true;
     });
     report(copy);
     run(2s);

@@ -77,7 +77,7 @@ TEST_CASE("a loop of calls that complete at once does not grow the stack", "[res
 }
 
 TEST_CASE("a forked child neither uses nor closes its parent's connections", "[resolver]") {
-  const auto connection = std::make_shared<int>();
+  auto connection = std::make_shared<int>();
   auto pool =
       std::make_unique<Connections<int>>(Resolver(one_instance), [&](const Instance&) { return connection; });
   const auto call = [&] { return pool->call([](int&) { return Status(); }).code(); };
