@@ -21,9 +21,10 @@ Status outcome_of(const Result<model::Outcome>& outcome, bool removal) {
   Status status = outcome.status();
   // A cluster's first leader takes requests a moment before it has created the initial tokens.
   if (base::reason_of(status) == base::Reason::kAclsNotReady) return {Code::kUnavailable, status.message()};
-  // Servers give the second answer to a token that may not write the node.
-  const bool absent =
-      status.code() == Code::kNotFound || base::reason_of(status) == base::Reason::kUnknownCheck;
+  // Servers give these reasons to a token that may not write the node.
+  const bool absent = status.code() == Code::kNotFound ||
+                      base::reason_of(status) == base::Reason::kUnknownCheck ||
+                      base::reason_of(status) == base::Reason::kUnknownService;
   return removal && absent ? Status() : status;
 }
 
