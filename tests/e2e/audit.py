@@ -57,7 +57,13 @@ def lines(name, **wanted):
 
 
 def line(name="client.audit", **wanted):
-    found = eventually(f"a line with {wanted} in {name}", lambda: lines(name, **wanted))
+    def read():
+        try:
+            return lines(name, **wanted)
+        except FileNotFoundError:  # in the middle of a rotation
+            return []
+
+    found = eventually(f"a line with {wanted} in {name}", read)
     expect(f"lines with {wanted}", len(found), 1, seen=found)
     return found[0]
 
