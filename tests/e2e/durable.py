@@ -14,6 +14,7 @@ import glob
 import json
 import os
 import random
+import re
 import select
 import shutil
 import signal
@@ -22,9 +23,10 @@ import sys
 import tempfile
 import threading
 import time
+from pathlib import Path
 
 from harness.agent import JUDGE_TIMING, Agent
-from harness.check import eventually
+from harness.check import Failure, eventually
 from harness.network import NO_REPLY, free_ports
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -117,14 +119,26 @@ def kills(folder, log, chance, rounds):
 
 
 def copies(folder, log, chance, rounds):
-    """A copy of the directory that was made while it was written to is as good as a crash."""
+    """A copy of a directory in use has all earlier writes. If it shows that it lacks later ones, it starts only on request."""
     ledger = Ledger()
     agent = start(folder, log)
     threads = ledger.write_from_all(agent)
     for round_ in range(max(rounds // 4, 2)):
         time.sleep(chance.uniform(0.05, 0.2))
         before = list(ledger.confirmed)
-        shutil.copytree(f"{folder}/data", f"{folder}/copy{round_}")
+        source, target = f"{folder}/data", f"{folder}/copy{round_}"
+        os.makedirs(f"{target}/raft")
+        shutil.copy(f"{source}/raft/watermark", f"{target}/raft")
+        shutil.copytree(source, target, ignore=shutil.ignore_patterns("watermark"), dirs_exist_ok=True)
+        if round_ % 2:  # the other order in which a program may copy the files
+            eventually("later writes", lambda asked=ledger.asked[0]: ledger.confirmed[0] > asked + 1, 30)
+            shutil.copy(f"{source}/raft/watermark", f"{target}/raft")
+            try:
+                start(folder, log, f"copy{round_}").end(signal.SIGKILL)
+            except Failure as refusal:
+                Path(re.search(r"create the empty file (\S+) and", str(refusal))[1]).touch()
+            else:
+                raise AssertionError("a copy that lacks confirmed writes started without a word")
         copy = start(folder, log, f"copy{round_}")
         for writer in range(WRITERS):
             if number(copy, f"left/{writer}") < before[writer]:
