@@ -4,6 +4,7 @@
     tests/e2e/data_directories.py [SCENARIO...]
 
 DISCOVERY_OLD_DAEMON, the path of a release before 0.4, adds scenarios with servers that have no cluster ID.
+So does a `consul` on the PATH.
 """
 
 import functools
@@ -27,6 +28,7 @@ SETTINGS = ("-hcl=performance { raft_multiplier = 2 }", '-hcl=autopilot { server
 OTHER = "127.0.0.14"
 CLIENT = "127.0.0.21"
 OLD = os.environ.get("DISCOVERY_OLD_DAEMON")
+CONSUL = shutil.which("consul")
 
 
 class Server(Process):
@@ -350,6 +352,29 @@ def old_member_returns():
         wait_for("one cluster ID", lambda: len(ids := cluster_ids(SERVERS[0])) == 1 and all(ids))
 
 
+def recovery_with_consul(consul_is_ahead):
+    ours, lost = (Server(address, "-bootstrap-expect=3") for address in SERVERS[:2])
+    consul = Server(SERVERS[2], "-bootstrap-expect=3", "-hcl=disable_update_check = true", store="boltdb", program=CONSUL)
+    healthy_leader()
+    ahead, behind = (consul, ours) if consul_is_ahead else (ours, consul)
+    behind.kill()
+    ahead.put("data/late")
+    lost.kill()
+    ahead.kill()
+    with step("the survivor with fewer entries does not overwrite the other"):
+        ours.recover(consul)
+        consul.recover(ours)
+        if consul_is_ahead:
+            ours.await_log("recover with only the Consul servers in peers.json")
+            time.sleep(5)
+            ours.kill()
+            consul.kill()
+            consul.recover()
+            ours.raft.rename("former")
+            ours.start()
+        expect("the keys", (ours.keys(), consul.keys()), (["late"], ["late"]))
+
+
 SCENARIOS = {
     f"{scenario.__name__}-{store}": functools.partial(scenario, store)
     for scenario in (single_server, damaged_voter)
@@ -367,6 +392,9 @@ if OLD:
         "stray_server-new": functools.partial(stray_server, (DAEMON, OLD)),
         "old_member_returns": old_member_returns,
     }
+if CONSUL:
+    SCENARIOS |= {"consul_ahead": functools.partial(recovery_with_consul, True),
+                  "consul_behind": functools.partial(recovery_with_consul, False)}
 
 
 def play(name):

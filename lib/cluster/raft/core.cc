@@ -420,7 +420,7 @@ void Core::campaign() {
   role_ = Role::kPreCandidate;
   votes_ = {options_.id};
   output_.changed = true;
-  ask_for_votes({.last = log_.last(), .pre_vote = true});
+  ask_for_votes({.pre_vote = true});
 }
 
 void Core::stand(bool transfer) {
@@ -430,15 +430,24 @@ void Core::stand(bool transfer) {
   votes_.clear();  // its own counts once it is on the disk
   const Duration timeout = options_.election_timeout;
   election_at_ = now_ + timeout + up_to(timeout);
-  ask_for_votes({.last = log_.last(), .transfer = transfer});
+  ask_for_votes({.transfer = transfer});
 }
 
+/// Consul recovers without a term leap, so it would rank any log with one above its own.
 void Core::ask_for_votes(VoteRequest request) {
   const std::uint64_t term = hard_.term + (request.pre_vote ? 1 : 0);
   for (const Server& server : configuration().servers) {
-    if (server.votes() && server.id != options_.id)
-      post({options_.id, server.id, term, {.sent = now_}, request}, 0);
+    if (!server.votes() || server.id == options_.id) continue;
+    request.last = request.pre_vote || leapt_.contains(server.id) ? log_.last() : log_.last_before_recovery();
+    post({options_.id, server.id, term, {.sent = now_}, request}, 0);
   }
+}
+
+void Core::note_survivor(const std::string& id, const Position& last) {
+  const Position own = log_.last_before_recovery();
+  if (own == log_.last() || !configuration().votes(id)) return;
+  if (last.term > own.term + kRecoveryTermLeap / 2) leapt_.insert(id);
+  if (last > own && !leapt_.contains(id)) output_.changed |= !std::exchange(outranked_, true);
 }
 
 void Core::count_votes() {
@@ -451,6 +460,7 @@ void Core::count_votes() {
 }
 
 void Core::handle(Message& message, VoteRequest& request) {
+  note_survivor(message.from, request.last);
   VoteReply reply{.pre_vote = request.pre_vote};
   const Configuration& members = configuration();
   // This server may have missed the change that made the candidate a voter.
@@ -476,6 +486,8 @@ void Core::handle(Message& message, VoteRequest& request) {
 
 void Core::handle(Message& message, VoteReply& reply) {
   if (claim().conflicts_with(message.cluster)) return;
+  if (message.cluster.id != 0 && message.cluster.id == hard_.cluster)
+    note_survivor(message.from, log_.last());
   const std::uint64_t asked = hard_.term + (reply.pre_vote ? 1 : 0);
   if (message.term > asked) return follow(message.term, {});
   const Role asker = reply.pre_vote ? Role::kPreCandidate : Role::kCandidate;

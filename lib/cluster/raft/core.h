@@ -16,6 +16,7 @@
 #include <deque>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -218,6 +219,8 @@ class Core {
   bool repairing() const noexcept { return hard_.repairing; }
   /// Whether it has stayed out of an election because it is recovering, and no leader is known.
   bool abstaining() const noexcept { return abstained_ && hard_.recovering && leader_.empty(); }
+  /// Whether a survivor that recovered without a term leap has more entries, and no leader is known.
+  bool outranked() const noexcept { return outranked_ && log_.last_before_recovery() != log_.last(); }
   /// The snapshot at the base of log() that is not known to be committed, or null.
   const SnapshotRequest* staged() const noexcept { return staged_ ? &staged_->snapshot : nullptr; }
   /// Whether receive() would stage this snapshot.
@@ -353,6 +356,7 @@ class Core {
   void campaign();
   void stand(bool transfer);
   void ask_for_votes(VoteRequest request);
+  void note_survivor(const std::string& id, const Position& last);
   void count_votes();
   bool is_sound(const Message& message, const AppendRequest& request) const;
   void cut_behind(Index index);
@@ -415,6 +419,8 @@ class Core {
   bool restages_ = false;  ///< the staged log has changed since the disk was given it
   Origin origin_ = Origin::kUnknown;
   bool abstained_ = false;
+  std::set<std::string> leapt_;  ///< survivors whose logs are known to have the term leap of a recovery
+  bool outranked_ = false;
   Index recovered_at_ = 0;  ///< recovery ends when the log is on disk up to here; 0: not known yet
   Role role_ = Role::kFollower;
   std::string leader_;

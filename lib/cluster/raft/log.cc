@@ -37,6 +37,12 @@ bool Log::readable(const Entry& entry) {
   return entry.type != EntryType::kConfiguration || decode_configuration(entry.data).ok();
 }
 
+Position Log::last_before_recovery() const noexcept {
+  if (configuration_index() != last_.index || last_.index <= base().index) return last_;
+  const std::uint64_t previous = term(last_.index - 1).value_or(last_.term);
+  return last_.term == previous + kRecoveryTermLeap ? Position{previous, last_.index - 1} : last_;
+}
+
 void Log::append(Entry entry) {
   if (entry.type == EntryType::kConfiguration && entry.term >= last_.term + kRecoveryTermLeap)
     identities_.push_back({entry.index, 0});

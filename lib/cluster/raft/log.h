@@ -48,6 +48,8 @@ class Log {
   /// The last entry that is gone, though its term is known.
   const Position& base() const noexcept { return terms_.front(); }
   const Position& last() const noexcept { return last_; }
+  /// last(), unless that is the entry of a recovery; then the one before it.
+  Position last_before_recovery() const noexcept;
   /// Nothing if there is no such entry, or if it was before base().
   std::optional<std::uint64_t> term(Index index) const noexcept;
   /// The last entry up to `index` whose term is not beyond `term`.

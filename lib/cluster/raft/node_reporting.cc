@@ -16,6 +16,11 @@ std::string_view Node::obstacle() const noexcept {
            "majority of "
            "the servers that have data, or recover from the lost quorum";
   }
+  if (core_->outranked()) {
+    return "a Consul server in peers.json has more entries than this server. If no leader is elected, "
+           "recover "
+           "with only the Consul servers in peers.json, then add this one with an empty raft directory";
+  }
   if (core_->staged() != nullptr && core_->role() == Role::kLeader && !leads_)
     return "a restored snapshot is staged here, and too few servers have stored it; start them or free their "
            "disks";
@@ -26,7 +31,7 @@ std::string_view Node::obstacle() const noexcept {
 }
 
 void Node::report_role() {
-  if (core_->abstaining() && !std::exchange(reported_abstaining_, true))
+  if ((core_->abstaining() || core_->outranked()) && !std::exchange(reported_abstaining_, true))
     note(Level::kWarn, std::string(obstacle()));
   const Role role = core_->role();
   if (role == reported_role_ && core_->term() == reported_term_ && core_->leader() == reported_leader_)
