@@ -351,10 +351,8 @@ void Engine::on_commit(const state::Touched& touched) {
 }
 
 void Engine::on_restore(std::uint64_t epoch, Index index) {
-  // Longer than a caller can be between two servers without reporting an outage.
-  constexpr Duration kRecheckPeriod = std::chrono::seconds(20);
   restored_at_ = index;
-  recheck_until_ = env_.clock().monotonic() + kRecheckPeriod;
+  restore_time_ = env_.clock().monotonic();
   for (auto& [id, waiter] : waiters_) {
     waiter.min_index = 0;  // indexes of another epoch say nothing
     waiter.meta.epoch = epoch;

@@ -160,8 +160,8 @@ class Engine {
   const state::Store& store_;
   Limits limits_;
   Owner owner_;
-  Index restored_at_ = 0;     ///< the index of the last snapshot that was loaded
-  Duration recheck_until_{};  ///< see limit_obsolete_wait()
+  Index restored_at_ = 0;  ///< the index of the last snapshot that was loaded
+  Duration restore_time_{};
   Statistics statistics_;
   model::SharedAnswer::Ledger answer_bytes_;
   state::WatchRegistry registry_;

@@ -23,6 +23,10 @@ constexpr std::int64_t kSlotsInWait = 4096;
 /// See limit_obsolete_wait(). Not zero, or a caller that never lowers its index would spin.
 constexpr Duration kObsoleteWait = std::chrono::milliseconds(500);
 constexpr Duration kRecheckWait = std::chrono::seconds(5);
+/// Longer than a caller can be between two servers without reporting an outage.
+constexpr Duration kRecheckPeriod = std::chrono::seconds(20);
+/// The restore of another cluster's backup moves the index beyond this.
+constexpr Index kJumpedIndex = Index{1} << 32;
 
 }  // namespace
 
@@ -94,12 +98,14 @@ void Engine::wait_at_most(Waiter& waiter, Duration wait) {
 
 /// Only a restore lowers the `index` of a result, and every restore lies at or before the last snapshot that
 /// was loaded. A caller with a higher index from before that snapshot has therefore seen a replaced state.
-/// One with the same index may have too: a backup of another cluster can hold other rows under it.
+/// One with the same index may have too: a backup of another cluster can hold other rows under it. The
+/// request does not show that, so such a caller waits for a part of the time that it can have been away.
 void Engine::limit_obsolete_wait(Waiter& waiter, Index index) {
   if (waiter.min_index < index || waiter.min_index > restored_at_) return;
   const Duration now = env_.clock().monotonic();
-  if (waiter.min_index == index && now >= recheck_until_) return;
-  const Duration wait = waiter.min_index == index ? kRecheckWait : kObsoleteWait;
+  const Duration away = now - restore_time_;
+  if (waiter.min_index == index && away >= kRecheckPeriod && restored_at_ < kJumpedIndex) return;
+  const Duration wait = waiter.min_index == index ? std::max(kRecheckWait, away / 4) : kObsoleteWait;
   if (waiter.due <= now + 2 * wait) return;
   leave_slot(waiter);
   wait_at_most(waiter, wait);

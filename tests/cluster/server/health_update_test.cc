@@ -212,6 +212,19 @@ TEST_CASE("many changed instances of a service reach a watcher as one change", "
   CHECK(watcher.instances == std::vector<std::string>{"first", ""});
 }
 
+TEST_CASE_METHOD(WatchedFleet, "a caller that was away during a foreign restore waits a part of that time",
+                 "[server]") {
+  model::Read read;
+  read.min_index = follow(health_of_web()).meta.index;
+  read.wait = 30s;
+  const bool foreign = GENERATE(true, false);
+  engine.on_restore(2, foreign ? Index{1} << 50 : index);
+  simulation.run_for(40s);
+  auto answer = engine.query(health_of_web().query, read, {}).future();
+  simulation.run_for(11s);
+  CHECK((answer.wait_for(0s) == std::future_status::ready) == foreign);
+}
+
 TEST_CASE_METHOD(WatchedFleet, "an answer from before a restore is never updated",
                  "[server][health_update]") {
   follow(health_of_web());
