@@ -38,7 +38,8 @@ class Fault:
     KINDS = ("restart", "stall", "pause", "lose", "delay", "refuse", "rotate", "rotate_late", "flood", "exit", "exit_cut_off",
              "crash", "reports")
 
-    def __init__(self, service, seed, may_abandon):
+    def __init__(self, service, seed, may_abandon, outlives_tokens):
+        self.outlives_tokens = outlives_tokens
         self.service, self.backend, self.random = service, service.backend, random.Random(seed)
         self.copy = self.random.choice([service.leader, *service.copies])
         self.server = self.random.choice(self.backend.servers)
@@ -132,9 +133,14 @@ class Fault:
         self.backend.revoke(old, self.service.secret)
         self.backend.await_refusal(old)
         self.endure("the secret is invalid")
+        if self.outlives_tokens:
+            self.copy.child.process.send_signal(signal.SIGSTOP)  # it never uses the new secret
+            self.deliver_secret()
+            self.crash()
+            return
         self.deliver_secret()
-        # An agent updates the catalog with the token of the registration, so it could not publish a crash before that is
-        # renewed. A changed report shows that it is.
+        # Consul updates the catalog only with the token of the registration, so it could not publish a crash before that
+        # is renewed. A changed report shows that it is.
         self.service.converge()
         for copy in self.service.copies:
             copy.report("critical" if copy.health == "passing" else "passing")
@@ -189,7 +195,9 @@ def play(service, arguments):
         kinds = kinds or chance.sample(arguments.only, len(arguments.only))
         note(f"fault {number}: {kinds[-1]}")
         # An agent takes over a minute to remove an abandoned instance, so the last faults leave none.
-        getattr(Fault(service, chance.getrandbits(64), may_abandon=arguments.faults - number > 15), kinds.pop())()
+        fault = Fault(service, chance.getrandbits(64), may_abandon=arguments.faults - number > 15,
+                      outlives_tokens=arguments.backend != "consul")
+        getattr(fault, kinds.pop())()
         if chance.random() < 0.4:
             service.converge()
     service.abandoned.clear()

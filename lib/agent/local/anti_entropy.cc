@@ -16,15 +16,21 @@ bool is_denied(const Status& status) {
   return status.code() == Code::kPermissionDenied || status.code() == Code::kUnauthenticated;
 }
 
+/// Servers say so if it is absent, and also if it is concealed from the token.
+bool is_unknown(const Status& status) {
+  return base::reason_of(status) == base::Reason::kUnknownCheck ||
+         base::reason_of(status) == base::Reason::kUnknownService;
+}
+
 /// How a command ended: what is to be removed and is not there counts as removed.
 Status outcome_of(const Result<model::Outcome>& outcome, bool removal) {
   Status status = outcome.status();
   // A cluster's first leader takes requests a moment before it has created the initial tokens.
-  if (base::reason_of(status) == base::Reason::kAclsNotReady) return {Code::kUnavailable, status.message()};
-  // Servers give these reasons to a token that may not write the node.
-  const bool absent = status.code() == Code::kNotFound ||
-                      base::reason_of(status) == base::Reason::kUnknownCheck ||
-                      base::reason_of(status) == base::Reason::kUnknownService;
+  // Nor is a token that cannot be verified known to be invalid.
+  if (base::reason_of(status) == base::Reason::kAclsNotReady ||
+      base::reason_of(status) == base::Reason::kAclDownPolicy)
+    return {Code::kUnavailable, status.message()};
+  const bool absent = status.code() == Code::kNotFound || is_unknown(status);
   return removal && absent ? Status() : status;
 }
 
@@ -69,7 +75,7 @@ void log_push(LogSink& log, Level level, const SyncUnit& unit, const Push& push,
                    details);
   };
   if (push.whole && unit.id.empty()) return say("node info", {});
-  if (push.whole) return say("service", {{"service", unit.id}});
+  if (push.whole || push.withdrawal) return say("service", {{"service", unit.id}});
   for (const std::string& check : push.checks) say("check", {{"check", check}});
 }
 
@@ -180,26 +186,56 @@ void AntiEntropy::start_push(SyncUnit& unit, Push&& push) {
   const std::uint64_t number = begin_push();
   // The agent registers its node, and removes and updates what it has accepted. It registers no service.
   const auto* const entity = std::get_if<model::RegisterCommand>(&push.command);
-  const bool own = push.token.empty() && (entity == nullptr || !entity->service);
-  auto operation = own ? own_.apply(std::move(push.command))
-                       : backend_.apply(push.removal ? model::Command(push.command) : std::move(push.command),
-                                        {.token = registration_token(push.token, options_.tokens)});
-  await(std::move(operation),
-        [this, &unit, number, push = std::move(push)](const Result<model::Outcome>& outcome) mutable {
-          const Status status = outcome_of(outcome, push.removal);
-          if (!push.removal || !is_denied(status) || push.token.empty()) {
-            settle(unit, push, status);
-            return end_push(number);
-          }
-          // The registration's token may have been deleted since.
-          auto repeated = own_.apply(std::move(push.command));
-          await(std::move(repeated), [this, &unit, number, status,
-                                      push = std::move(push)](const Result<model::Outcome>& second) mutable {
-            const Status result = outcome_of(second, true);
-            settle(unit, push, is_refusal(result) ? status : result);
-            end_push(number);
-          });
-        });
+  const bool as_agent = push.token.empty() && (entity == nullptr || !entity->service);
+  // The registration's token may have been deleted, and the agent's may lack service:write.
+  const bool has_fallback = as_agent ? !unit.id.empty() : push.removal || unit.id.empty();
+  auto operation =
+      send(has_fallback ? model::Command(push.command) : std::move(push.command), push.token, as_agent);
+  await(std::move(operation), [this, &unit, number, as_agent, has_fallback,
+                               push = std::move(push)](const Result<model::Outcome>& outcome) mutable {
+    Status status = outcome_of(outcome, push.removal);
+    if (has_fallback && (is_denied(status) || is_unknown(outcome.status())))
+      return repeat_push(unit, std::move(push), !as_agent, number, std::move(status));
+    settle(unit, push, status);
+    end_push(number);
+  });
+}
+
+void AntiEntropy::repeat_push(SyncUnit& unit, Push push, bool as_agent, std::uint64_t number, Status first) {
+  auto operation = send(std::move(push.command), push.token, as_agent);
+  await(std::move(operation), [this, &unit, number, first = std::move(first),
+                               push = std::move(push)](const Result<model::Outcome>& outcome) mutable {
+    const Status status = outcome_of(outcome, push.removal);
+    settle(unit, push, is_refusal(status) ? first : status);
+    end_push(number);
+  });
+}
+
+Async<model::Outcome> AntiEntropy::send(model::Command command, const std::string& token, bool as_agent) {
+  return as_agent ? own_.apply(std::move(command))
+                  : backend_.apply(std::move(command), {.token = registration_token(token, options_.tokens)});
+}
+
+void AntiEntropy::note_denial(SyncUnit& unit, const Push& push) {
+  state_.push_denied(unit, push);
+  if (!unit.service || push.removal) return;
+  if (unit.withdrawal == SyncUnit::Withdrawal::kDue) {
+    env::log_event(
+        env_.log(), Level::kWarn, "agent",
+        "Removing a critical service from the catalog, because its token cannot update it. Register it "
+        "again with a valid token.",
+        {{"service", unit.id}});
+    enqueue(unit);
+  }
+  if (!push.whole) return;
+  // The catalog may have an earlier definition. A caller that takes the new one back does so first.
+  constexpr Duration kTimeToRollBack = std::chrono::milliseconds(500);
+  later_.run_after(kTimeToRollBack, [this, id = unit.id] {
+    const auto found = state_.units().find(id);
+    if (found == state_.units().end()) return;
+    state_.repeat_critical_checks(found->second);
+    if (found->second.wants_push()) this->push(found->second);
+  });
 }
 
 void AntiEntropy::push_together(const std::vector<SyncUnit*>& units) {
@@ -275,6 +311,8 @@ void AntiEntropy::settle(SyncUnit& unit, Push& push, const Status& status) {
   const bool denied = is_denied(status);
   if (denied) push.node = false;
   state_.push_done(unit, push, status.ok() || denied);
+  if (status.ok() && push.whole) unit.withdrawal = SyncUnit::Withdrawal::kNone;
+  if (denied || is_unknown(status)) note_denial(unit, push);
   record(unit, push, status);
   if (status.ok()) {
     note_success();
@@ -297,7 +335,7 @@ void AntiEntropy::settle(SyncUnit& unit, Push& push, const Status& status) {
 void AntiEntropy::record(const SyncUnit& unit, const Push& push, const Status& status) {
   const auto earlier = failures_.find(unit.id);
   // The result for a check says nothing about a service that is missing.
-  if (push.whole || earlier == failures_.end() || !earlier->second.whole) {
+  if (!push.withdrawal && (push.whole || earlier == failures_.end() || !earlier->second.whole)) {
     if (status.ok()) {
       failures_.erase(unit.id);
     } else {

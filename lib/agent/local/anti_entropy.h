@@ -18,6 +18,7 @@
 #include "lib/agent/local/own_requests.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/env/env.h"
+#include "lib/foundation/env/loop_tasks.h"
 #include "lib/model/answer.h"
 #include "lib/model/backend.h"
 
@@ -95,6 +96,10 @@ class AntiEntropy {
   bool waits_for_node(const SyncUnit& unit) const { return !node_denied_ && state_.needs_node_first(unit); }
   void start_pushes();
   void start_push(SyncUnit& unit, Push&& push);
+  /// Tries the other of the two tokens, the agent's and the registration's, after `first`.
+  void repeat_push(SyncUnit& unit, Push push, bool as_agent, std::uint64_t number, Status first);
+  Async<model::Outcome> send(model::Command command, const std::string& token, bool as_agent);
+  void note_denial(SyncUnit& unit, const Push& push);
   /// Does nothing while an earlier push of one of its services is under way; the end of that push resumes it.
   void start_batch(SyncUnit& member);
   void start_transaction(const std::vector<SyncUnit*>& units);
@@ -138,6 +143,7 @@ class AntiEntropy {
   bool starting_pushes_ = false;
   bool comparing_ = false;
   bool failing_ = false;
+  env::DelayedTasks later_{env_};
   base::Lifetime lifetime_;
 };
 

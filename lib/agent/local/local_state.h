@@ -69,6 +69,9 @@ struct OwnCheck {
 /// What is told to the catalog together, and one telling after another: a service with its checks, or (with
 /// an empty id) the node with its own.
 struct SyncUnit {
+  /// A service whose critical check the catalog refuses is removed there, until a push of it is accepted.
+  enum class Withdrawal : std::uint8_t { kNone, kDue, kDone };
+
   std::string id;
   model::ServicePtr service;  ///< null: none, or gone here but perhaps not from the catalog
   std::string token;          ///< what the service is pushed with
@@ -83,19 +86,21 @@ struct SyncUnit {
   bool queued = false;                        ///< waits for a push (AntiEntropy's)
   bool pushing = false;                       ///< a push is under way (AntiEntropy's)
   bool pushing_whole = false;                 ///< that push has the service, or the node (AntiEntropy's)
+  Withdrawal withdrawal = Withdrawal::kNone;
   /// The IDs of the services that must appear together with this one (AntiEntropy's).
   std::shared_ptr<const std::vector<std::string>> batch;
 
-  bool wants_push() const { return dirty || !dirty_checks.empty(); }
+  bool wants_push() const { return dirty || !dirty_checks.empty() || withdrawal == Withdrawal::kDue; }
 };
 
 /// One thing to tell the catalog, and what of the unit is in it.
 struct Push {
   model::Command command{};
   std::string token{};
-  bool whole = false;    ///< the service, or the node
-  bool node = false;     ///< it brings the node's record up to date as well
-  bool removal = false;  ///< of what is no longer here
+  bool whole = false;       ///< the service, or the node
+  bool node = false;        ///< it brings the node's record up to date as well
+  bool removal = false;     ///< of what is no longer here
+  bool withdrawal = false;  ///< the removal is that of SyncUnit::Withdrawal
   std::vector<std::string> checks{};
 };
 
@@ -232,6 +237,10 @@ class LocalState {
   bool needs_node_first(const SyncUnit& unit) const;
   /// The push is over: the catalog has it, or (not `accepted`) must be told again.
   void push_done(SyncUnit& unit, const Push& push, bool accepted);
+  /// After push_done(): the token of `push` may not make its change.
+  void push_denied(SyncUnit& unit, const Push& push);
+  /// Marks the unit's critical checks for a push, unless it is withdrawn.
+  void repeat_critical_checks(SyncUnit& unit);
   /// Frees the unit if nothing is left in it and no push waits or is under way.
   void forget_if_idle(SyncUnit& unit);
   /// The version now; a later one says that something has changed since.
@@ -270,6 +279,12 @@ class LocalState {
   /// The check that the unit's list of dirty ones ends with, past what has become clean; null if there is
   /// none.
   OwnCheck* next_dirty_check(SyncUnit& unit);
+  bool is_critical(const SyncUnit& unit, const std::string& check_id) const;
+  /// Whether the service would be passing if it were registered with its own token alone.
+  bool stays_withdrawn(const SyncUnit& unit) const;
+  void drop_dirty_checks(SyncUnit& unit);
+  /// Turns the changes of a withdrawn service into its registration, or drops them.
+  void prepare_return(SyncUnit& unit);
   Push deregistration(std::string token, std::string service_id, std::string check_id) const;
   model::RegisterCommand node_command() const;
   void reconcile_services(const model::NodeServices& remote, std::uint64_t since);

@@ -11,6 +11,7 @@ namespace discovery::agent {
 using model::DeregisterCommand;
 using model::HealthCheck;
 using model::RegisterCommand;
+using Withdrawal = SyncUnit::Withdrawal;
 
 namespace {
 
@@ -106,7 +107,55 @@ bool LocalState::needs_node_first(const SyncUnit& unit) const {
          });
 }
 
+bool LocalState::is_critical(const SyncUnit& unit, const std::string& check_id) const {
+  const auto found = checks_.find(check_id);
+  return found != checks_.end() && found->second.service_id == unit.id && found->second.record &&
+         found->second.record->status == model::kCritical;
+}
+
+bool LocalState::stays_withdrawn(const SyncUnit& unit) const {
+  return unit.withdrawal == Withdrawal::kDone && std::ranges::any_of(unit.checks, [&](const std::string& id) {
+           return is_critical(unit, id) && checks_.find(id)->second.token != unit.token;
+         });
+}
+
+void LocalState::drop_dirty_checks(SyncUnit& unit) {
+  for (const std::string& id : std::exchange(unit.dirty_checks, {})) {
+    OwnCheck* const check = dirty_check(unit, id);
+    if (check == nullptr) continue;
+    check->dirty = false;
+    settle_check(unit, id, true);
+  }
+}
+
+void LocalState::prepare_return(SyncUnit& unit) {
+  if (!unit.dirty && stays_withdrawn(unit)) return drop_dirty_checks(unit);
+  mark_dirty(unit);
+  for (const std::string& id : unit.checks) mark_dirty(unit, id, checks_.find(id)->second);
+}
+
+void LocalState::repeat_critical_checks(SyncUnit& unit) {
+  if (unit.withdrawal != Withdrawal::kNone) return;
+  for (const std::string& id : unit.checks) {
+    if (is_critical(unit, id)) mark_dirty(unit, id, checks_.find(id)->second);
+  }
+}
+
+void LocalState::push_denied(SyncUnit& unit, const Push& push) {
+  if (!unit.service || push.removal) return;
+  if (unit.withdrawal == Withdrawal::kDone) return drop_dirty_checks(unit);
+  if (!push.whole && std::ranges::any_of(push.checks, [&](const auto& id) { return is_critical(unit, id); }))
+    unit.withdrawal = Withdrawal::kDue;
+}
+
 std::optional<Push> LocalState::next_push(SyncUnit& unit) {
+  if (!unit.service && unit.withdrawal == Withdrawal::kDue) unit.withdrawal = Withdrawal::kDone;
+  if (unit.withdrawal == Withdrawal::kDue) {
+    Push push = deregistration({}, unit.id, {});
+    push.withdrawal = true;
+    return push;
+  }
+  if (unit.withdrawal == Withdrawal::kDone && unit.service && unit.wants_push()) prepare_return(unit);
   const bool whole_service = unit.dirty && unit.service;
   if (whole_service && unit.dirty_checks.size() > 1) gather_checks(unit);
   OwnCheck* check = next_dirty_check(unit);
@@ -148,6 +197,10 @@ std::optional<Push> LocalState::next_push(SyncUnit& unit) {
 
 void LocalState::push_done(SyncUnit& unit, const Push& push, bool accepted) {
   if (push.node && accepted) node_in_sync_ = true;
+  if (push.withdrawal && accepted) {
+    unit.withdrawal = Withdrawal::kDone;
+    unit.version = ++version_;
+  }
   if (push.whole) {
     if (accepted) {
       unit.version = ++version_;
@@ -207,7 +260,7 @@ void LocalState::reconcile_services(const model::NodeServices& remote, std::uint
     }
   }
   for (auto& [id, unit] : units_) {
-    const bool missing = unit.service && unit.seen != reconciliation_;
+    const bool missing = unit.service && unit.seen != reconciliation_ && !stays_withdrawn(unit);
     if (missing && unit.version <= since && !unit.pushing && !unit.dirty) mark_dirty(unit);
   }
 }
@@ -215,6 +268,7 @@ void LocalState::reconcile_services(const model::NodeServices& remote, std::uint
 void LocalState::reconcile_service(SyncUnit& unit, const model::ServiceInstance& remote,
                                    std::uint64_t since) {
   if (unit.version > since || unit.pushing || unit.dirty) return;
+  if (unit.withdrawal == Withdrawal::kDone) unit.withdrawal = Withdrawal::kNone;  // it was refused, or undone
   if (unit.service && unit.service->enable_tag_override && unit.service->tags != remote.tags) {
     model::ServiceInstance service = *unit.service;
     service.tags = remote.tags;

@@ -70,8 +70,9 @@ Status register_check(const RegisterCommand& command, const HealthCheck& health,
   if (command.service && id_of(*command.service) == health.service_id) return overwrites;
   const ServicePtr service = check.state.service(command.node, health.service_id);
   if (!service || hides_on(command.node, service->name, check)) {
-    return invalid_argument("Unknown service ID '" + health.service_id + "' for check ID '" +
-                            health.check_id + "'");
+    return base::failure(
+        Code::kInvalidArgument, base::Reason::kUnknownService,
+        "Unknown service ID '" + health.service_id + "' for check ID '" + health.check_id + "'");
   }
   const Status status = check.write(Resource::kService, service->name);
   return status.ok() ? overwrites : status;

@@ -1,8 +1,10 @@
 #include <chrono>
 #include <string>
+#include <utility>
 
 #include <catch2/catch.hpp>
 
+#include "lib/foundation/base/reason.h"
 #include "tests/agent/local/fixture.h"
 
 namespace discovery::agent {
@@ -296,6 +298,83 @@ TEST_CASE("What is denied waits for the next comparison", "[anti_entropy]") {
   CHECK(f.catalog.services.empty());
   f.world.run_for(80s);
   CHECK(f.catalog.services.size() == 1);
+}
+
+/// A passing service, in a catalog that refuses the token `revoked`.
+struct RevokedToken : Fixture {
+  RevokedToken() {
+    agent->sync_after_start();
+    catalog.fate = [this] {
+      const bool is_command = std::exchange(judged, catalog.tokens.size()) != catalog.tokens.size();
+      return is_command && catalog.tokens.back() == revoked ? refusal : Status();
+    };
+    spec.token = "service";
+    spec.checks[0].status = "passing";
+    ok(agent->register_service(spec, {}));
+  }
+  void report(const std::string& id, const std::string& status) {
+    ok(agent->update_check(id, status, "", {}));
+  }
+  void check_stays_out() {
+    REQUIRE_FALSE(catalog.services.contains("web"));
+    const std::size_t before = catalog.commands.size();
+    catalog.service_tokens.clear();
+    world.run_for(10min);
+    CHECK(catalog.service_tokens.empty());
+    CHECK(catalog.commands.size() - before < 50);
+  }
+
+  model::ServiceSpec spec = service_of("web", 1, {ttl_check("ttl", 24h)});
+  std::string revoked = "none";
+  Status refusal{Code::kUnauthenticated, "ACL not found"};
+  std::size_t judged = 0;
+};
+
+TEST_CASE_METHOD(RevokedToken, "A service goes out of service although its token is refused",
+                 "[anti_entropy]") {
+  if (GENERATE(false, true))
+    refusal = base::failure(Code::kInvalidArgument, base::Reason::kUnknownService, "concealed");
+  revoked = "service";
+  SECTION("a check fails") { report("service:web", "critical"); }
+  SECTION("maintenance") { ok(agent->set_service_maintenance("web", true, "", {})); }
+  SECTION("deregistration") { ok(agent->deregister_service("web", {})); }
+  check_stays_out();
+}
+
+TEST_CASE_METHOD(RevokedToken, "A withdrawn service returns only with a valid token", "[anti_entropy]") {
+  revoked = "service";
+  report("service:web", "warning");
+  REQUIRE(catalog.services.contains("web"));
+  SECTION("a check fails") { report("service:web", "critical"); }
+  SECTION("a new definition has a critical check") {
+    model::ServiceSpec changed = service_of("web", 2, {ttl_check("ttl", 24h), ttl_check("new", 24h)});
+    changed.checks[0].id = "service:web";
+    changed.token = "service";
+    ok(agent->register_service(changed, {}));
+    world.run_for(1s);
+  }
+  report("service:web", "passing");
+  check_stays_out();
+  spec.token = "replacement";
+  ok(agent->register_service(spec, {}));
+  CHECK(catalog.checks.at("service:web").status == "passing");
+}
+
+TEST_CASE_METHOD(RevokedToken, "A check whose own token is refused still counts", "[anti_entropy]") {
+  model::CheckSpec check = ttl_check("extra", 24h, GENERATE("web", ""));
+  check.token = "check";
+  check.status = "passing";
+  ok(agent->register_check(check, {}));
+  revoked = "check";
+  report("extra", "critical");
+  report("service:web", "warning");
+  if (check.service_id.empty()) {
+    CHECK(catalog.checks.at("extra").status == "critical");
+  } else {
+    check_stays_out();
+  }
+  report("extra", "passing");
+  CHECK(catalog.checks.at("service:web").status == "warning");
 }
 
 TEST_CASE("What is gone already counts as removed", "[anti_entropy]") {
