@@ -45,11 +45,14 @@ namespace detail {
 /// A type-erased view, passed from a source to its readers.
 struct Published {
   virtual ~Published() = default;
+  /// Only for the child of a fork, while it has one thread.
+  virtual Meta& meta_after_fork() const noexcept = 0;
 };
 template <class T>
 struct PublishedView final : Published {
   explicit PublishedView(View<T> published) : view(std::move(published)) {}
-  const View<T> view;
+  Meta& meta_after_fork() const noexcept override { return view.meta; }
+  mutable View<T> view;
 };
 
 /// Passes views from a source to readers without a lock. Each reader announces the view that it holds in its
@@ -145,8 +148,8 @@ class [[nodiscard]] Watch {
     }
 
     /// The current view, valid until the next call. Its value is never null. Before the first result (see
-    /// first()) it is empty, has index 0 and is not live; it is not live after the agent stops either.
-    /// Wait-free and without allocation: one atomic load if nothing has changed.
+    /// first()) it is empty, has index 0 and is not live; nor is it after the agent stops, or in a forked
+    /// child. Wait-free and without allocation: one atomic load if nothing has changed.
     const View<T>& latest() noexcept {
       if (channel_->current() != seen_) [[unlikely]]
         seen_ = channel_->move_on(*slot_);

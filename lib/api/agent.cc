@@ -26,8 +26,7 @@ Async<Unit> change_settings(api::AgentCore& core, std::function<Status(api::Mode
 void await_changes(api::AgentCore& core, Duration deadline, api::Completion<Unit> done) {
   constexpr Duration kPollInterval = std::chrono::milliseconds(10);
   if (!core.attached()) return;
-  if (!core.is_writing(/*ignored=*/1) && !api::ModeStack::of(core.parts()).has_unsent_changes())
-    return done(Unit{});
+  if (!core.is_writing() && !api::ModeStack::of(core.parts()).has_unsent_changes()) return done(Unit{});
   if (core.parts().env->clock().monotonic() >= deadline)
     return done(Status(Code::kUnknownOutcome, "some changes have not been confirmed"));
   core.post_after(kPollInterval, [&core, deadline, done = std::move(done)]() mutable {
@@ -65,7 +64,7 @@ Async<Unit> Agent::leave(const Call& call) {
   Call limits = call;
   if (!core.in_process()) limits.timeout = patience;
   return core.ask<Unit>(
-      limits, api::CallKind::kWrite, [&core, patience](const node::Parts& parts, api::Completion<Unit> done) {
+      limits, api::CallKind::kFlush, [&core, patience](const node::Parts& parts, api::Completion<Unit> done) {
         api::ModeStack& stack = api::ModeStack::of(parts);
         const bool is_member = stack.options().mode == Mode::kClient || stack.options().mode == Mode::kServer;
         stack.leave([&core, is_member, deadline = parts.env->clock().monotonic() + patience,

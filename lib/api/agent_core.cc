@@ -98,9 +98,7 @@ void AgentCore::run_queued() {
 
 void AgentCore::detach() {
   run_queued();
-  for (auto& [id, additions] : std::exchange(additions_, {})) {
-    for (auto& task : additions.waiting) task();
-  }
+  owners_.stop();
   function_checks_.reset();
   while (!attached_.empty()) {
     Attached* attached = *attached_.begin();
@@ -177,36 +175,6 @@ std::optional<Duration> AgentCore::monotonic() const {
   const std::lock_guard lock(mutex_);
   if (env_ == nullptr) return std::nullopt;
   return env_->clock().monotonic();
-}
-
-bool AgentCore::owns(const std::string& service_id, std::uint64_t number) const {
-  const auto found = owners_.find(service_id);
-  return found != owners_.end() && found->second == number;
-}
-
-void AgentCore::disown(const std::string& service_id, std::uint64_t number) {
-  if (owns(service_id, number)) owners_.erase(service_id);
-}
-
-void AgentCore::end_adding(const std::string& service_id) {
-  const auto found = additions_.find(service_id);
-  if (found == additions_.end() || --found->second.running > 0) return;
-  auto waiting = std::move(additions_.extract(found).mapped().waiting);
-  // In a later turn, because a task may call the host, which may stop the agent.
-  for (auto& task : waiting)
-    (void)post([this, service_id, task = std::move(task)]() mutable {
-      when_owner_known(service_id, std::move(task));
-    });
-}
-
-void AgentCore::when_owner_known(const std::string& service_id, UniqueFunction<void()> task) {
-  const auto found = additions_.find(service_id);
-  found == additions_.end() ? task() : found->second.waiting.push_back(std::move(task));
-}
-
-void AgentCore::deregister_all() {
-  for (const auto& [id, owner] : std::exchange(owners_, {}))
-    ModeStack::of(parts_).deregister_service(id, {}, [](const Result<Unit>&) {});
 }
 
 }  // namespace discovery::api

@@ -24,6 +24,7 @@
 #include "lib/agent/stack/stack.h"
 #include "lib/api/function_checks.h"
 #include "lib/api/host_callback.h"
+#include "lib/api/service_owners.h"
 #include "lib/api/views.h"
 #include "lib/foundation/base/fork_mark.h"
 #include "lib/foundation/base/retry.h"
@@ -36,6 +37,7 @@ namespace discovery::api {
 enum class CallKind : std::uint8_t {
   kRead,   ///< kDeadlineExceeded or kCancelled: nothing was changed
   kWrite,  ///< kUnknownOutcome: it may still happen
+  kFlush,  ///< as kWrite, for a call that waits for the writes
 };
 
 class AgentCore;
@@ -102,8 +104,9 @@ class Completion {
   static void run(Completion completion, env::Env& env, const Call& call, CallKind kind,
                   std::stop_source&& stop, Work work) {
     const std::shared_ptr<State> state = completion.state_;
-    state->write = kind == CallKind::kWrite;
-    if (state->write) count_writes(*state->core, 1);
+    state->write = kind != CallKind::kRead;
+    state->counted = kind == CallKind::kWrite;
+    if (state->counted) count_writes(*state->core, 1);
     state->source = std::move(stop);
     state->stop.emplace(state->source.get_token(), GiveUp{state, &env});
     if (call.stop.stop_possible()) state->forward.emplace(call.stop, Forward{state->source});
@@ -149,7 +152,7 @@ class Completion {
       if (!done) return;
       Callback callback = std::move(done);
       done = nullptr;
-      if (write) count_writes(*core, -1);
+      if (counted) count_writes(*core, -1);
       timer.reset();
       forward.reset();
       stop.reset();
@@ -185,7 +188,7 @@ class Completion {
     Callback done;
     UniqueFunction<void()> given_up;
     std::unique_ptr<env::Timer> timer;
-    bool write = false;
+    bool write = false, counted = false;
     std::stop_source source{std::nostopstate};
     std::optional<std::stop_callback<GiveUp>> stop;
     std::optional<std::stop_callback<Forward>> forward;
@@ -240,7 +243,7 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   /// Whether the loop runs without the host's help. Threads: any.
   bool has_own_thread() const noexcept { return has_own_thread_; }
   /// Whether a write to the state in this process has not completed yet. Threads: any.
-  bool is_writing(int ignored = 0) const noexcept { return in_process_ && writes_ > ignored; }
+  bool is_writing() const noexcept { return in_process_ && writes_ > 0; }
   /// Null unless a URL has selected a backend other than Consul's API. Threads: any may test it.
   DirectBackend* direct() const noexcept { return direct_; }
   /// Where callbacks run. Threads: any.
@@ -261,20 +264,7 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   /// Whether more may hang on the agent.
   bool attached() const noexcept { return is_attached_; }
 
-  /// \name Whose a service is: that of who has registered its id last. Threads: the loop's.
-  /// @{
-  /// A number for the new owner, greater than 0.
-  std::uint64_t own(const std::string& service_id) { return owners_[service_id] = ++last_owner_; }
-  bool owns(const std::string& service_id, std::uint64_t number) const;
-  void disown(const std::string& service_id, std::uint64_t number);
-  /// While an ID is being registered, it is not known who will own it.
-  void begin_adding(const std::string& service_id) { ++additions_[service_id].running; }
-  void end_adding(const std::string& service_id);
-  /// Runs `task` once the ID's owner is known, or when the agent stops.
-  void when_owner_known(const std::string& service_id, UniqueFunction<void()> task);
-  /// Deregisters every service that has an owner.
-  void deregister_all();
-  /// @}
+  ServiceOwners& owners() noexcept { return owners_; }
 
   /// A call: runs `work(parts, completion)` on the loop, and limits how long it may take.
   template <class T, class Work>
@@ -332,13 +322,7 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   std::set<Attached*> attached_;
   base::RetryState watch_errors_;
   std::optional<env::DelayedTasks> delayed_;
-  std::map<std::string, std::uint64_t> owners_;  // by the ids of services
-  std::uint64_t last_owner_ = 0;
-  struct Additions {
-    int running = 0;
-    std::vector<UniqueFunction<void()>> waiting;
-  };
-  std::map<std::string, Additions> additions_;
+  ServiceOwners owners_{*this};
 };
 
 }  // namespace discovery::api

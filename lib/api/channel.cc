@@ -1,5 +1,9 @@
+#include <pthread.h>
+
 #include <algorithm>
+#include <chrono>
 #include <mutex>
+#include <new>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -8,6 +12,7 @@
 
 #include "lib/api/host_callback.h"
 #include "lib/foundation/base/fork_mark.h"
+#include "lib/foundation/base/intrusive_list.h"
 
 namespace discovery::inline v0::detail {
 
@@ -22,6 +27,47 @@ const Status& parents() {
                              "the watch cannot be used after fork(): it belongs to the parent process");
   return status;
 }
+
+/// Registers a channel, so that its view stops being live in the child of a fork. Readers check nothing.
+class StaleAfterFork {
+ public:
+  explicit StaleAfterFork(const Channel& channel) : link_(&channel) {
+    const std::lock_guard lock(all().mutex);
+    all().channels.push_back(link_);
+  }
+  ~StaleAfterFork() {
+    const std::lock_guard lock(all().mutex);
+    link_.unlink();
+  }
+  StaleAfterFork(const StaleAfterFork&) = delete;
+  StaleAfterFork& operator=(const StaleAfterFork&) = delete;
+
+ private:
+  struct All {
+    std::mutex mutex;  ///< held across fork()
+    base::IntrusiveList<const Channel> channels;
+  };
+
+  /// Never destroyed, because global watches outlive other statics.
+  static All& all() {
+    static All* const instance = [] {
+      if (pthread_atfork([] { all().mutex.lock(); }, [] { all().mutex.unlock(); }, in_child) != 0)
+        throw std::bad_alloc();
+      return new All;
+    }();
+    return *instance;
+  }
+  static void in_child() {
+    all().channels.for_each([now = std::chrono::system_clock::now()](const Channel& channel) {
+      if (channel.current() == nullptr) return;
+      Meta& meta = channel.current()->meta_after_fork();
+      if (std::exchange(meta.live, false)) meta.as_of = now;
+    });
+    all().mutex.unlock();
+  }
+
+  base::ListLink<const Channel> link_;
+};
 
 }  // namespace
 
@@ -69,6 +115,7 @@ struct Channel::Impl {
 
   /// Held while a callback of on_change() runs: who cancels waits for it, unless it is the callback itself.
   std::recursive_mutex running;
+  std::optional<StaleAfterFork> stale_after_fork;  ///< destroyed before the views
 
   void show(View view, std::atomic<const Published*>& current);
   void free_unheld();
@@ -112,6 +159,7 @@ Channel::Channel(std::shared_ptr<Executor> executor, View first)
     : current_(first.get()), impl_(std::make_unique<Impl>()) {
   impl_->executor = std::move(executor);
   impl_->shown = std::move(first);
+  impl_->stale_after_fork.emplace(*this);
 }
 
 Channel::~Channel() {

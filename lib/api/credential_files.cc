@@ -2,38 +2,56 @@
 
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <chrono>
+#include <filesystem>
+#include <set>
+#include <system_error>
 #include <utility>
-
-#include "lib/api/mode_stack.h"
 
 namespace discovery::api {
 namespace {
 
 /// Changes with each edit of a file. Empty if there is nothing to follow: a pipe can be read only once.
-std::string file_versions(const AgentOptions& options) {
+std::string file_versions(const std::set<std::string>& paths) {
   std::string versions;
-  const TlsOptions& tls = options.tls;
-  for (const std::string* path :
-       {&options.token_file, &tls.ca_file, &tls.ca_path, &tls.cert_file, &tls.key_file}) {
-    if (path->empty()) continue;
+  for (const std::string& path : paths) {
+    if (path.empty()) continue;
     struct stat file {};
-    if (::stat(path->c_str(), &file) == 0 && !S_ISREG(file.st_mode) && !S_ISDIR(file.st_mode)) return {};
+    if (::stat(path.c_str(), &file) == 0 && !S_ISREG(file.st_mode) && !S_ISDIR(file.st_mode)) return {};
     versions += std::to_string(file.st_ino) + ' ' + std::to_string(file.st_size) + ' ' +
                 std::to_string(file.st_ctim.tv_sec) + '.' + std::to_string(file.st_ctim.tv_nsec) + '\n';
   }
   return versions;
 }
 
+std::string token_version(const AgentOptions& options) { return file_versions({options.token_file}); }
+
+std::string certificate_versions(const AgentOptions& options) {
+  const TlsOptions& tls = options.tls;
+  std::set<std::string> paths{tls.ca_file, tls.ca_path, tls.cert_file, tls.key_file};
+  if (tls.ca_path.empty()) return file_versions(paths);
+  std::error_code error, ignored;
+  for (std::filesystem::directory_iterator entry(tls.ca_path, error), end; !error && entry != end;
+       entry.increment(error)) {
+    if (entry->is_regular_file(ignored)) paths.insert(entry->path().string());
+  }
+  return file_versions(paths);
+}
+
 }  // namespace
 
-CredentialFiles::CredentialFiles(const AgentOptions& options) : applied_(file_versions(options)) {}
+CredentialFiles::CredentialFiles(const AgentOptions& options)
+    : groups_{{{"token file", token_version, &ModeStack::reload_token, token_version(options)},
+               {"certificate files", certificate_versions, &ModeStack::reload_certificates,
+                certificate_versions(options)}}} {}
 
 void CredentialFiles::start(AgentCore& core) {
   core_ = &core;
   timer_ = core.parts().env->make_timer();
   core.add(*this);
-  if (!applied_.empty()) on_settings_changed();
+  if (std::ranges::any_of(groups_, [](const Group& group) { return !group.applied.empty(); }))
+    on_settings_changed();
 }
 
 void CredentialFiles::on_settings_changed() {
@@ -43,21 +61,28 @@ void CredentialFiles::on_settings_changed() {
 void CredentialFiles::poll() {
   constexpr Duration kInterval = std::chrono::milliseconds(500),
                      kTimeToFinishEdit = std::chrono::milliseconds(100);
-  ModeStack& stack = ModeStack::of(core_->parts());
-  const std::string versions = file_versions(stack.options());
-  if (versions.empty()) return;
-  const bool is_stable = std::exchange(seen_, versions) == versions;
-  timer_->start(is_stable ? kInterval : kTimeToFinishEdit, [this] { poll(); });
-  if (versions == applied_ || !is_stable) return;
-  LogSink& log = core_->parts().env->log();
-  if (const Status status = stack.set_credentials(stack.options()); !status.ok()) {
-    if (retry_.note_failure(status))
-      log.write(Level::kWarn, "api", "cannot load the changed credentials: " + status.message());
-    return stack.reload_token();
+  Duration next = Duration::max();
+  for (Group& group : groups_) {
+    const std::string versions = group.versions(ModeStack::of(core_->parts()).options());
+    if (versions.empty()) continue;
+    const bool is_stable = std::exchange(group.seen, versions) == versions;
+    next = std::min(next, is_stable ? kInterval : kTimeToFinishEdit);
+    if (is_stable && versions != group.applied) load(group);
   }
-  retry_.note_success();
-  applied_ = versions;
-  log.write(Level::kInfo, "api", "loaded the changed token or certificate files");
+  if (next != Duration::max()) timer_->start(next, [this] { poll(); });
+}
+
+void CredentialFiles::load(Group& group) {
+  LogSink& log = core_->parts().env->log();
+  const std::string files = std::string("the changed ") + group.name;
+  if (const Status status = (ModeStack::of(core_->parts()).*group.load)(); !status.ok()) {
+    if (group.retry.note_failure(status))
+      log.write(Level::kWarn, "api", "cannot load " + files + ": " + status.message());
+    return;
+  }
+  group.retry.note_success();
+  group.applied = group.seen;
+  log.write(Level::kInfo, "api", "loaded " + files);
   core_->announce_settings();
 }
 

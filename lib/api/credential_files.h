@@ -1,11 +1,13 @@
 #pragma once
 
+#include <array>
 #include <memory>
 #include <string>
 
 #include <discovery/agent_options.h>
 
 #include "lib/api/agent_core.h"
+#include "lib/api/mode_stack.h"
 #include "lib/foundation/base/retry.h"
 
 namespace discovery::api {
@@ -21,14 +23,23 @@ class CredentialFiles final : public Attached {
   void start(AgentCore& core);
 
  private:
+  /// Files that are loaded together.
+  struct Group {
+    const char* name;
+    std::string (*versions)(const AgentOptions&);
+    Status (ModeStack::*load)();
+    std::string applied;  ///< the versions in use
+    std::string seen{};   ///< at the latest poll
+    base::RetryState retry{};
+  };
+
   void end() override { timer_.reset(); }
   void on_settings_changed() override;
   void poll();
+  void load(Group& group);
 
   AgentCore* core_ = nullptr;
-  std::string applied_;  ///< the versions of the files in use
-  std::string seen_;     ///< at the latest poll
-  base::RetryState retry_;
+  std::array<Group, 2> groups_;
   std::unique_ptr<env::Timer> timer_;
 };
 

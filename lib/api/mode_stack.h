@@ -28,8 +28,11 @@ class ModeStack : public node::Stack {
   virtual Status set_credentials(AgentOptions options) = 0;
   /// Reads all files that the options name again. All or nothing.
   virtual Status reload() = 0;
-  /// Reads only the token file again, if the stack can apply that while a certificate file is invalid.
-  virtual void reload_token() {}
+  /// \name Each reads its own files again, whatever the state of the other's
+  /// @{
+  virtual Status reload_token() { return reload(); }
+  virtual Status reload_certificates() { return reload(); }
+  /// @}
   /// What this process alone knows against being ready.
   virtual Status readiness() = 0;
   virtual void leave(UniqueFunction<void()> done) = 0;

@@ -21,11 +21,18 @@ namespace {
 struct LiveAgents {
   struct Entry {
     std::shared_ptr<AgentCore> core;
-    std::function<void()> stop;
+    std::mutex mutex;            ///< held while `stop` runs
+    std::function<void()> stop;  ///< null once the agent is being destroyed
   };
   const base::ForkMark process{};
   std::mutex mutex{};  ///< guards `entries`
-  std::vector<Entry> entries{};
+  std::vector<std::shared_ptr<Entry>> entries{};
+
+  /// A copy, because the callbacks of one agent may start or destroy another.
+  std::vector<std::shared_ptr<Entry>> list() {
+    const std::lock_guard lock(mutex);
+    return entries;
+  }
 };
 
 /// Never destroyed, because global agents outlive other statics. A forked child gets its own.
@@ -51,26 +58,26 @@ bool run_on_loop(AgentCore& core, std::chrono::steady_clock::time_point deadline
 
 void flush_live_agents() {
   const auto deadline = std::chrono::steady_clock::now() + Agent::kStopGrace;
-  const std::lock_guard lock(live_agents().mutex);
-  for (const LiveAgents::Entry& entry : live_agents().entries) {
+  for (const auto& entry : live_agents().list()) {
     const auto flush = [](AgentCore& core, UniqueFunction<void()> done) {
       ModeStack::of(core.parts()).flush(std::move(done));
     };
-    if (!run_on_loop(*entry.core, deadline, flush)) continue;
-    while (entry.core->is_writing() && std::chrono::steady_clock::now() < deadline)
+    if (!run_on_loop(*entry->core, deadline, flush)) continue;
+    while (entry->core->is_writing() && std::chrono::steady_clock::now() < deadline)
       std::this_thread::sleep_for(std::chrono::milliseconds(1));
   }
 }
 
 void stop_live_agents() {
   const auto deregister = [](AgentCore& core, UniqueFunction<void()> done) {
-    core.deregister_all();
+    core.owners().deregister_all();
     done();
   };
-  const std::lock_guard lock(live_agents().mutex);
-  for (const LiveAgents::Entry& entry : live_agents().entries) {
-    if (run_on_loop(*entry.core, std::chrono::steady_clock::now() + Agent::kStopGrace, deregister))
-      entry.stop();
+  for (const auto& entry : live_agents().list()) {
+    if (!run_on_loop(*entry->core, std::chrono::steady_clock::now() + Agent::kStopGrace, deregister))
+      continue;
+    const std::lock_guard lock(entry->mutex);
+    if (entry->stop) entry->stop();
   }
 }
 
@@ -79,14 +86,20 @@ void stop_live_agents() {
 void add_exit_handling(std::shared_ptr<AgentCore> core, std::function<void()> stop) {
   [[maybe_unused]] static const int registered = std::atexit(flush_live_agents);
   tls::call_before_cleanup(stop_live_agents);
+  const auto entry = std::make_shared<LiveAgents::Entry>();
+  entry->core = std::move(core);
+  entry->stop = std::move(stop);
   const std::lock_guard lock(live_agents().mutex);
-  live_agents().entries.push_back({std::move(core), std::move(stop)});
+  live_agents().entries.push_back(entry);
 }
 
 void remove_exit_handling(const AgentCore& core) {
-  const std::lock_guard lock(live_agents().mutex);
-  std::erase_if(live_agents().entries,
-                [&](const LiveAgents::Entry& entry) { return entry.core.get() == &core; });
+  for (const auto& entry : live_agents().list()) {
+    if (entry->core.get() != &core) continue;
+    const std::scoped_lock lock(entry->mutex, live_agents().mutex);
+    entry->stop = nullptr;
+    std::erase(live_agents().entries, entry);
+  }
 }
 
 }  // namespace discovery::api

@@ -25,9 +25,9 @@ void forget_result(const Result<Unit>&) {}
 /// Deregisters a service, unless it has a newer owner. Threads: the loop's.
 void remove_service(AgentCore& core, const std::string& id, std::uint64_t owner, const Call& call,
                     Async<Unit>::Callback done) {
-  core.when_owner_known(id, [&core, id, owner, call, done = std::move(done)]() mutable {
-    if (!core.owns(id, owner)) return done(Unit());
-    core.disown(id, owner);
+  core.owners().when_owner_known(id, [&core, id, owner, call, done = std::move(done)]() mutable {
+    if (!core.owners().owns(id, owner)) return done(Unit());
+    core.owners().disown(id, owner);
     ModeStack::of(core.parts()).deregister_service(id, call, std::move(done));
   });
 }
@@ -69,7 +69,7 @@ class RegisteredService::Lease final : public Attached {
  private:
   void arm() {
     timer_->start(pause_, [this] {
-      if (!core_.owns(service_, owner_)) return;  // the lease may now be a successor's
+      if (!core_.owners().owns(service_, owner_)) return;  // the lease may now be a successor's
       core_.parts().local->update_check(check_, std::string(model::kPassing), {}, call_).then(forget_result);
       arm();
     });
@@ -93,7 +93,7 @@ RegisteredService::~RegisteredService() {
                      lease = std::move(lease_), released = released_, call = call()]() mutable {
     lease.reset();
     // Still its owner if deregister() or drain() was cancelled before it began.
-    released ? core->disown(id, owner) : remove_service(*core, id, owner, call, forget_result);
+    released ? core->owners().disown(id, owner) : remove_service(*core, id, owner, call, forget_result);
     for (const std::uint64_t number : running) core->function_checks().remove(number);
   });
 }
@@ -103,7 +103,7 @@ bool RegisteredService::begin() {
     ModeStack::of(core_->parts()).deregister_service(id(), call(), forget_result);
     return false;
   }
-  owner_ = core_->own(id());
+  owner_ = core_->owners().own(id(), definition_.token, handover_);
   for (const Function& function : definition_.functions) {
     running_.push_back(core_->function_checks().add(function.check_id, function.check, definition_.token));
   }
@@ -124,7 +124,7 @@ Status RegisteredService::report(Health health, std::string text, std::string_vi
   }
   const bool begun = core_->post(
       [self = shared_from_this(), check = std::move(check), health, text = std::move(text)]() mutable {
-        if (!self->core_->owns(self->id(), self->owner_)) return;
+        if (!self->core_->owners().owns(self->id(), self->owner_)) return;
         ModeStack::of(self->core_->parts())
             .owned_checks()
             .update_check(std::move(check), std::string(status_word(health)), std::move(text), self->call())
@@ -141,10 +141,11 @@ Async<Unit> RegisteredService::change(const Call& limits, Work work) {
       limits, CallKind::kWrite,
       [self = shared_from_this(), work = std::move(work)](const AgentCore::Parts& parts,
                                                           Completion<Unit> done) mutable {
-        self->core_->when_owner_known(self->id(), [self, &parts, work = std::move(work),
-                                                   done = std::move(done)]() mutable {
-          self->core_->owns(self->id(), self->owner_) ? work(*parts.local, std::move(done)) : done(Unit());
-        });
+        self->core_->owners().when_owner_known(
+            self->id(), [self, &parts, work = std::move(work), done = std::move(done)]() mutable {
+              self->core_->owners().owns(self->id(), self->owner_) ? work(*parts.local, std::move(done))
+                                                                   : done(Unit());
+            });
       });
 }
 
@@ -179,14 +180,14 @@ void RegisteredService::repeat_maintenance(const std::string& reason, const Stat
   constexpr Duration kPause = std::chrono::milliseconds(500);
   if (previous.ok() || !draining_) return;
   const auto repeat = [self = shared_from_this(), reason] {
-    if (!self->core_->owns(self->id(), self->owner_)) return;
+    if (!self->core_->owners().owns(self->id(), self->owner_)) return;
     ModeStack::of(self->core_->parts())
         .set_maintenance(self->id(), true, reason, self->call(kDrainStepTimeout),
                          [self, reason](const Result<Unit>& result) {
                            self->repeat_maintenance(reason, result.status());
                          });
   };
-  core_->post_after(kPause, [this, repeat] { core_->when_owner_known(id(), repeat); });
+  core_->post_after(kPause, [this, repeat] { core_->owners().when_owner_known(id(), repeat); });
 }
 
 /// The service is removed even if maintenance mode could not be enabled.
@@ -209,7 +210,7 @@ void RegisteredService::end() {
 void RegisteredService::keep() {
   released_ = true;
   (void)core_->post_essential([core = core_, id = id(), owner = owner_] {
-    if (core->owns(id, owner)) ModeStack::of(core->parts()).release_service(id);
+    if (core->owners().owns(id, owner)) ModeStack::of(core->parts()).release_service(id);
   });
   if (!has_lease()) return;
   change({}, [this](model::LocalAgent& local, Completion<Unit> done) {

@@ -39,6 +39,8 @@ class RegisteredService final : public Attached, public std::enable_shared_from_
   /// renewed. Threads: the loop's.
   /// False if the agent is stopping, which removes the service.
   bool begin();
+  /// The program receives it. False if the agent has stopped first, which removes the service.
+  bool hand_over() { return !handover_->exchange(true); }
 
   const std::string& id() const noexcept { return definition_.id; }
   Status report(Health health, std::string text, std::string_view check_id);
@@ -66,7 +68,8 @@ class RegisteredService final : public Attached, public std::enable_shared_from_
 
   const std::shared_ptr<AgentCore> core_;
   const Definition definition_;
-  std::uint64_t owner_ = 0;  // what AgentCore::own() gave
+  std::uint64_t owner_ = 0;  // what ServiceOwners::own() gave
+  const ServiceOwners::Handover handover_ = std::make_shared<std::atomic<bool>>(false);
   bool released_ = false;
   std::shared_ptr<RegisteredService> draining_;  // this, while it is attached
   std::vector<std::uint64_t> running_;           // functions, by their numbers

@@ -126,24 +126,28 @@ Registry::Registry(std::shared_ptr<AgentCore> core) : core_(std::move(core)) {}
 Async<Registration> Registry::add(const ServiceSpec& service, const Call& call) {
   Result<Prepared> prepared = prepare(core_, service, call);
   if (!prepared.ok()) return prepared.status();
-  return core_->ask<Registration>(
+  auto added = core_->ask<Registration>(
       call, CallKind::kWrite,
       [core = core_, prepared = std::make_unique<Prepared>(*std::move(prepared)), call = call](
           const AgentCore::Parts&, Completion<Registration> done) mutable {
         call.stop = done.stop_token();
         std::vector<model::ServiceSpec> specs;
-        core->begin_adding(prepared->held->id());
+        core->owners().begin_adding(prepared->held->id());
         specs.push_back(std::move(prepared->spec));
         api::ModeStack::of(core->parts())
             .register_services(std::move(specs), call,
                                [core, held = std::move(prepared->held),
                                 done = std::move(done)](const Result<Unit>& result) mutable {
-                                 core->end_adding(held->id());
+                                 core->owners().end_adding(held->id());
                                  if (!result.ok()) return done(result.status());
                                  if (!held->begin()) return done(api::agent_stopped());
                                  done(Registration(std::move(held)));
                                });
       });
+  return api::map_async<Registration>(std::move(added), [](Registration one) -> Result<Registration> {
+    if (!one.service_->hand_over()) return api::agent_stopped();
+    return one;
+  });
 }
 
 Async<std::vector<Registration>> Registry::add_all(const std::vector<ServiceSpec>& services,
@@ -162,18 +166,18 @@ Async<std::vector<Registration>> Registry::add_all(const std::vector<ServiceSpec
     batch->specs.push_back(std::move(prepared->spec));
     batch->held.push_back(std::move(prepared->held));
   }
-  return core_->ask<std::vector<Registration>>(
+  auto added = core_->ask<std::vector<Registration>>(
       call, CallKind::kWrite,
       [core = core_, batch = std::move(batch), call = call](
           const AgentCore::Parts&, Completion<std::vector<Registration>> done) mutable {
         // A stop would also cancel the rollback at a remote agent.
         call.stop = core->in_process() ? done.stop_token() : std::stop_token();
-        for (const auto& service : batch->held) core->begin_adding(service->id());
+        for (const auto& service : batch->held) core->owners().begin_adding(service->id());
         api::ModeStack::of(core->parts())
             .register_services(std::move(batch->specs), call,
                                [core, held = std::move(batch->held),
                                 done = std::move(done)](const Result<Unit>& result) mutable {
-                                 for (const auto& service : held) core->end_adding(service->id());
+                                 for (const auto& service : held) core->owners().end_adding(service->id());
                                  if (!result.ok()) return done(result.status());
                                  std::vector<Registration> registrations;
                                  registrations.reserve(held.size());
@@ -185,6 +189,13 @@ Async<std::vector<Registration>> Registry::add_all(const std::vector<ServiceSpec
                                  done(std::move(registrations));
                                });
       });
+  using Registrations = std::vector<Registration>;
+  return api::map_async<Registrations>(std::move(added), [](Registrations all) -> Result<Registrations> {
+    for (const Registration& one : all) {
+      if (!one.service_->hand_over()) return api::agent_stopped();
+    }
+    return all;
+  });
 }
 
 Async<View<Instances>> Registry::find(std::string service, Lookup lookup) {

@@ -111,11 +111,20 @@ Status RemoteStack::set_credentials(AgentOptions options) {
   return {};
 }
 
-void RemoteStack::reload_token() {
+Status RemoteStack::reload_token() {
   const Result<std::string> token = read_token(options_);
-  if (!token.ok()) return;
+  if (!token.ok()) return token.status();
   backend_->set_token(*token);
   if (program_->set_token(*token)) agent_->on_token_changed();
+  return {};
+}
+
+Status RemoteStack::reload_certificates() {
+  AgentOptions options = options_;
+  options.token = default_token();
+  options.token_file.clear();
+  const Result<remote::Options> remote = to_remote(options);
+  return remote.ok() ? backend_->set_credentials(*remote) : remote.status();
 }
 
 void RemoteStack::request(http1::ClientRequest request, const Call& call, Responded done) {

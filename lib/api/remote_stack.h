@@ -28,7 +28,8 @@ class RemoteStack final : public ModeStack {
   const AgentOptions& options() const override { return options_; }
   Status set_credentials(AgentOptions options) override;
   Status reload() override { return set_credentials(options_); }
-  void reload_token() override;
+  Status reload_token() override;
+  Status reload_certificates() override;
   bool has_unsent_changes() const override { return agent_->is_removing(); }
   Status readiness() override { return {}; }
   void leave(UniqueFunction<void()> done) override { flush(std::move(done)); }

@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <set>
 #include <utility>
 
@@ -132,7 +133,11 @@ class PermitAcquisition final : public Acquisition {
           if (!answer.ok()) return fail_or_retry(answer.status());
           auto standing = read_standing(answer->value(), keys_, permits_);
           if (!standing.ok()) return fail(standing.status());
-          decide(*std::move(standing), answer->meta.index);
+          // Without its key, which somebody may have deleted, the others would not count this holder.
+          contends_ =
+              std::ranges::any_of(std::get<model::KvEntries>(answer->value()),
+                                  [&](const auto& entry) { return entry->session() == session_id(); });
+          contends_ ? decide(*std::move(standing), answer->meta.index) : contend();
         });
   }
 

@@ -92,6 +92,23 @@ Status LocalStack::set_credentials(AgentOptions options) {
   return {};
 }
 
+Status LocalStack::reload_token() {
+  AgentOptions options = options_;
+  options.tls = {};
+  agent::Config config = agent_->config();
+  const Status status = apply_credentials(options, config);
+  return status.ok() ? agent_->set_tokens(std::move(config.acl.tokens)) : status;
+}
+
+Status LocalStack::reload_certificates() {
+  agent::Config config = agent_->config();
+  AgentOptions options = options_;
+  options.token = config.acl.tokens.program;
+  options.token_file.clear();
+  const Status status = apply_credentials(options, config);
+  return status.ok() ? agent_->reconfigure(std::move(config)) : status;
+}
+
 Result<agent::Config> LocalStack::reread_config() {
   const Result<agent::Config> fresh = make_config(options_, env_.log());
   if (!fresh.ok()) return fresh.status();

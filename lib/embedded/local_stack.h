@@ -29,6 +29,8 @@ class LocalStack final : public ModeStack {
   const AgentOptions& options() const override { return options_; }
   Status set_credentials(AgentOptions options) override;
   Status reload() override;
+  Status reload_token() override;
+  Status reload_certificates() override;
   Status readiness() override { return unreachable_.ok() ? agent_->readiness() : unreachable_; }
   void leave(UniqueFunction<void()> done) override;
   void request(http1::ClientRequest request, const Call& call, Responded done) override;

@@ -220,6 +220,7 @@ class WholeAgent final : public AgentStack {
   http1::Handler& http_api() override { return api_; }
   const Config& config() const override { return config_; }
   Status reconfigure(Config fresh) override { return take_over(std::move(fresh)); }
+  Status set_tokens(agent::AclTokensConfig tokens) override { return take_over_tokens(std::move(tokens)); }
 
   Status readiness() override {
     if (!pools_) return {};

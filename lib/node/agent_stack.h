@@ -54,6 +54,8 @@ class AgentStack : public Stack {
   virtual const agent::Config& config() const = 0;
   /// Applies a configuration that differs from config() only in reloadable settings. All or nothing.
   virtual Status reconfigure(agent::Config fresh) = 0;
+  /// The same for the tokens alone. Reads no file.
+  virtual Status set_tokens(agent::AclTokensConfig tokens) = 0;
   /// Ok if the agent has joined its cluster and is in sync with the catalog; otherwise the cause.
   virtual Status readiness() = 0;
 };

@@ -10,6 +10,7 @@
 #include <discovery/lock.h>
 
 #include "tests/api/secure_cluster.h"
+#include "tests/support/temporary_directory.h"
 
 namespace discovery::testing {
 namespace {
@@ -224,6 +225,30 @@ TEST_CASE("watches, locks and registrations outlive the token that they began wi
   CHECK(test.world.run_until([&] { return watch.latest().value->size() == 1; }));
   CHECK(held.alive());
   test.await(held.release());
+}
+
+TEST_CASE("an invalid credential file holds back no other", "[modes]") {
+  const Mode mode = GENERATE(Mode::kRemote, Mode::kClient);
+  CAPTURE(mode);
+  const test::TemporaryDirectory folder, authorities;
+  SecureCluster test;
+  AgentOptions options = test.options(mode, "");
+  const std::string authority = std::exchange(options.tls.ca_pem, {});
+  authorities.write("ca.pem", TestCa().issue("other").ca_pem);
+  options.tls.ca_path = authorities.path();
+  options.token_file = folder.write("token", test.create_token('1'));
+  const auto agent = test.start(options);
+  REQUIRE_FALSE(test.status_of(agent->ready({.timeout = 10s})).ok());
+
+  folder.write("token", "");
+  authorities.write("ca.pem", authority + "\n\n\n\n\n");  // another size, in case the time is the same
+  test.world.run_for(1s);
+  test.await_ready(*agent);
+
+  authorities.write("ca.pem", "broken");
+  folder.write("token", SecureCluster::kRoot);
+  test.world.run_for(1s);
+  test.await(agent->kv().put("secret", "value"));
 }
 
 TEST_CASE("a certificate of another CA is refused until it is replaced", "[modes]") {

@@ -207,6 +207,7 @@ TEST_CASE("the child of a fork may destroy all it has inherited, and harms nobod
   auto checker = *HealthChecker::start();
   in_child([&] {
     if (session->alive()) ::_exit(1);
+    if (watch->latest().meta.live || watch->source()().meta.live) ::_exit(9);
     if (registry.find("web").get().status().code() != Code::kCancelled) ::_exit(2);
     if (registry.watch("web").next().get().status().code() != Code::kCancelled) ::_exit(3);
     watch.reset();

@@ -197,6 +197,37 @@ TEST_CASE_METHOD(SecuredAgent, "a service whose token was deleted leaves the cat
   CHECK_FALSE(is_registered());
 }
 
+TEST_CASE_METHOD(SecuredAgent, "a program that crashes after its token was deleted stops passing") {
+  const Registration web = add_web(1h);
+  world.run_for(10s);
+  administer({"DELETE", "/v1/acl/token/" + accessor('4')});
+  program.reset();
+  world.run_for(7s);
+  CHECK_FALSE(is_passing());
+}
+
+TEST_CASE_METHOD(SecuredAgent, "a semaphore gives no permit to a session without its contender key") {
+  std::optional<Held> held = take(Semaphore(take(agent->open_session()), "jobs", 1).acquire());
+  const Session session = take(program->open_session());
+  auto waiting = Semaphore(session, "jobs", 1).acquire().future();
+  world.run_for(1s);
+  take(agent->kv().erase("jobs/" + session.id()));
+  held.reset();
+  world.run_for(2s);
+  REQUIRE(waiting.wait_for(0s) == std::future_status::ready);
+  CHECK(world.wait(Semaphore(take(agent->open_session()), "jobs", 1).try_acquire()).status().code() ==
+        Code::kConflict);
+  CHECK(value_of(waiting.get()).alive());
+}
+
+TEST_CASE_METHOD(SecuredAgent, "two calls of leave() do not wait for each other") {
+  auto write = agent->request({.method = "PUT", .path = "/v1/kv/a"}).future();
+  auto first = agent->leave().future();
+  take(agent->leave());
+  world.run_for(3s);
+  CHECK(first.get().ok());
+}
+
 TEST_CASE_METHOD(SecuredAgent, "leave() waits for the changes of a remote agent") {
   (void)add_web(1h);
   take(program->leave());

@@ -72,6 +72,22 @@ TEST_CASE_METHOD(ThreadedSidecar, "work that was begun before the agent's destru
   CHECK(eventually([&] { return !has_web(); }));
 }
 
+TEST_CASE_METHOD(ThreadedSidecar, "a service whose registration the program never got is removed",
+                 "[shutdown]") {
+  const auto executor = std::make_shared<MainThreadExecutor>();
+  auto agent = connect({.executor = executor});
+  Status status;
+  agent->registry().add({.name = "web", .lease = 1h}).then([&](const auto& added) {
+    status = added.status();
+  });
+  REQUIRE(eventually([&] { return has_web(); }));
+  REQUIRE(std::async([&] { return agent->leave({.timeout = 20s}).get(); }).get().ok());
+  agent.reset();
+  CHECK(eventually([&] { return !has_web(); }));
+  executor->run();
+  CHECK(status.code() == Code::kCancelled);
+}
+
 TEST_CASE("an embedded agent completes its last write", "[shutdown]") {
   const test::TemporaryDirectory folder;
   auto agent = value_of(Agent::start({.data_dir = folder.path()}));
