@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "lib/foundation/base/encoding.h"
+#include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/env/asio_env.h"
 #include "lib/foundation/env/env.h"
@@ -269,8 +270,9 @@ Status unexpected_response(const ApiResponse& response) {
   // Each agent that forwards a request puts this before the server's message.
   std::string_view message = base::trim(response.body);
   while (message.starts_with(model::kRelayedFailure)) message.remove_prefix(model::kRelayedFailure.size());
-  return {Code::kFailedPrecondition,
-          "Unexpected response code: " + std::to_string(response.status) + " (" + std::string(message) + ")"};
+  return base::reworded(
+      model::parse_failure(std::string(message), Code::kFailedPrecondition),
+      "Unexpected response code: " + std::to_string(response.status) + " (" + std::string(message) + ")");
 }
 
 std::string escape_path(std::string_view path) { return base::percent_encode(path, "$&+,/:;=@"); }

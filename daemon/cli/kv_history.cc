@@ -180,7 +180,8 @@ class KvRollbackCommand final : public RequestCommand {
     }
     std::string json;
     const auto result = fetch<KvRollbackResult>(client, request_for(key, dry_run_), &json);
-    if (!result.ok() && !split_ && result.status().message().find("a split rollback") != std::string::npos)
+    if (!result.ok() && !split_ &&
+        result.status().message().ends_with("a split rollback uses several transactions and is not atomic)"))
       return {result.status().code(), result.status().message() + "; -split allows that"};
     if (!result.ok()) return result.status();
     if (format_.is_json()) return print_answer(context, json);

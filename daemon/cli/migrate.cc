@@ -1,4 +1,5 @@
 #include <charconv>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -12,6 +13,7 @@
 #include "daemon/cli/output.h"
 #include "daemon/cli/reply.h"
 #include "lib/agent/cloud/entry.h"
+#include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/model/agent/consul_version.h"
@@ -154,19 +156,19 @@ struct Concern {
   const char* title;
   const char* path;
   void (*look)(const rapidjson::Value& answer, Obstacles& found);  ///< of a list: at each row
-  const char* unused = nullptr;  ///< what a refusal says where the feature is off
+  std::optional<base::Reason> unused{};  ///< of the refusal where the feature is off
   /// Prints what the answer, or each row of a list, requires, without stopping the migration.
   void (*advise)(MigrationReport& report, const rapidjson::Value& row) = nullptr;
 };
 constexpr Concern kConcerns[] = {
     {"configuration", "/v1/agent/self", look_at_agent},
     {"servers", "/v1/operator/autopilot/state", look_at_health},
-    {"peerings", "/v1/peerings", nullptr, "must be enabled", advise_on_peering},
-    {"certificate authority", "/v1/connect/ca/configuration", look_at_authority, "must be enabled",
-     advise_on_authority},
+    {"peerings", "/v1/peerings", nullptr, base::Reason::kPeeringDisabled, advise_on_peering},
+    {"certificate authority", "/v1/connect/ca/configuration", look_at_authority,
+     base::Reason::kConnectDisabled, advise_on_authority},
     {"proxy-defaults", "/v1/config/proxy-defaults", look_at_extensions},
     {"service-defaults", "/v1/config/service-defaults", look_at_extensions},
-    {"logins", "/v1/acl/auth-methods", look_at_login, "ACL support disabled"},
+    {"logins", "/v1/acl/auth-methods", look_at_login, base::Reason::kAclsDisabled},
 };
 
 Result<rapidjson::Document> fetch_document(ApiClient& client, const ApiRequest& request) {
@@ -175,8 +177,7 @@ Result<rapidjson::Document> fetch_document(ApiClient& client, const ApiRequest& 
 }
 
 Obstacles obstacles(const Result<rapidjson::Document>& answer, const Concern& concern) {
-  if (concern.unused != nullptr && answer.status().message().find(concern.unused) != std::string::npos)
-    return {};
+  if (concern.unused == base::reason_of(answer.status())) return {};
   if (!answer.ok()) return {"cannot be checked: " + answer.status().message()};
   if (concern.look == nullptr) return {};
   Obstacles found;
@@ -216,7 +217,7 @@ Obstacles hidden_from_token(ApiClient& client) {
       {.method = "POST",
        .path = "/v1/internal/acl/authorize",
        .body = R"([{"Resource": "node", "Access": "read"}, {"Resource": "service", "Access": "read"}])"});
-  if (rights.status().message().find("ACL support disabled") != std::string::npos) return {};
+  if (base::reason_of(rights.status()) == base::Reason::kAclsDisabled) return {};
   if (!rights.ok()) return {"cannot be checked: " + rights.status().message()};
   Obstacles found;
   if (json_at(*rights, "/0/Allow") != "true") found.emplace_back("the token lacks node:read on all nodes");

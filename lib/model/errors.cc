@@ -41,6 +41,7 @@ constexpr KnownClause kKnownClauses[] = {
      Reason::kAclDownPolicy},
     {"Permission denied", Code::kPermissionDenied},
     {"ACL support disabled", Code::kInternal, Reason::kAclsDisabled},
+    {"Token replication is required", Code::kInternal, Reason::kTokensNotReplicated},
     {"Connect must be enabled", Code::kInternal, Reason::kConnectDisabled},
     {"peering must be enabled", Code::kInternal, Reason::kPeeringDisabled},
     {"Failed to create boolean expression", Code::kInvalidArgument},

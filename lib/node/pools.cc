@@ -5,8 +5,10 @@
 #include <span>
 #include <string_view>
 
+#include "lib/cluster/gossip/remote_error.h"
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/ip_address.h"
+#include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/node/cluster_probe.h"
 #include "lib/node/exposure.h"
@@ -21,10 +23,6 @@ using gossip::Serf;
 using gossip::Time;
 
 const char* title(PoolKind kind) { return kind == PoolKind::kWan ? "WAN" : "LAN"; }
-
-/// How the texts end that keep Consul's agents apart: trying again does not help.
-constexpr std::string_view kOneServer =
-    "a development agent (-dev) runs alone; start the servers of a cluster with -server and -data-dir";
 
 /// Who may be in a pool besides those that Consul refuses.
 class Door {
@@ -66,13 +64,16 @@ class Door {
       return found != nullptr && *found == value;
     };
     if (!alone_) return {};
-    if (is("role", "node")) return refuse(node, " is a client agent: " + std::string(kOneServer));
+    if (is("role", "node")) return refuse_alone(node, " is a client agent: ");
     if (is("role", "consul") && is("dc", datacenter_))
-      return refuse(node, " is a server of '" + datacenter_ + "' as well: " + std::string(kOneServer));
+      return refuse_alone(node, " is a server of '" + datacenter_ + "' as well: ");
     return {};
   }
-  static Status refuse(const gossip::Node& node, const std::string& why) {
-    return {Code::kPermissionDenied, "Member '" + node.name + "'" + why};
+  static Status refuse(const gossip::Node& node, const std::string& why, base::Reason reason = {}) {
+    return base::failure(Code::kPermissionDenied, reason, "Member '" + node.name + "'" + why);
+  }
+  static Status refuse_alone(const gossip::Node& node, const std::string& why) {
+    return refuse(node, why + std::string(gossip::kRunsAloneText), base::Reason::kRunsAlone);
   }
 
   env::Env& env_;
@@ -209,7 +210,7 @@ void Pools::join_at_start(Part& part) {
   }
   const auto join_pool = [this, &part](const std::vector<std::string>& addresses, cloud::Joiner::Done done) {
     part.pool->join(addresses, true, [this, done = std::move(done)](Result<std::size_t> joined) mutable {
-      const bool is_final = !joined.ok() && joined.status().message().find(kOneServer) != std::string::npos;
+      const bool is_final = base::reason_of(joined.status()) == base::Reason::kRunsAlone;
       is_final ? give_up(joined.status()) : done(std::move(joined));
     });
   };
@@ -271,10 +272,10 @@ void Pools::end_join_attempt(const Part& part) {
   if (after_first_join_) std::exchange(after_first_join_, nullptr)();
 }
 
-/// A refusal by the other side arrives only as text. `retry_join` is repeated meanwhile, and renews it.
+/// `retry_join` is repeated while the refusal lasts, and renews it.
 void Pools::note_refusal(const Status& status) {
+  if (base::reason_of(status) != base::Reason::kOtherCluster) return;
   const std::size_t end = status.message().find(". " + std::string(gossip::ClusterChoice::kRemedy));
-  if (end == std::string::npos) return;
   refusal_ = status.message().substr(0, end);
   refusal_expires_ =
       parts_.env.clock().monotonic() + parts_.config.lan.retry_interval + std::chrono::seconds(30);
@@ -368,7 +369,7 @@ void Pools::take(Part& part, const gossip::SerfEvent& event) {
     if (parts_.member || !server || server->datacenter == parts_.config.datacenter) return;
     parts_.env.log().write(Level::kWarn, "agent",
                            change->member.name + " is known, but requests for " + server->datacenter +
-                               " are not forwarded: " + std::string(kOneServer));
+                               " are not forwarded: " + std::string(gossip::kRunsAloneText));
   }
 }
 

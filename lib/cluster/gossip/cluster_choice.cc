@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "lib/cluster/raft/cluster_id.h"
+#include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/strings.h"
 
 namespace discovery::gossip {
@@ -193,8 +194,9 @@ Status ClusterChoice::admit(std::span<const Node> nodes) const {
     const auto live = servers_.find(node.name.view());
     if (live != servers_.end() && live->second.alive() && live->second.member.address == node.address)
       return {};
-    status = {Code::kPermissionDenied,
-              describe_foreign(node.name, agent->cluster, own_cluster_) + ". " + std::string(kRemedy)};
+    status = base::failure(
+        Code::kPermissionDenied, base::Reason::kOtherCluster,
+        describe_foreign(node.name, agent->cluster, own_cluster_) + ". " + std::string(kRemedy));
   }
   return status;
 }

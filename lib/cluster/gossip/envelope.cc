@@ -4,6 +4,7 @@
 #include <array>
 #include <cstring>
 
+#include "lib/foundation/base/reason.h"
 #include "lib/foundation/deflate/crc32.h"
 
 namespace discovery::gossip {
@@ -195,13 +196,15 @@ Result<bool> StreamReader::look() {
   const std::string_view message = std::string_view(buffer_).substr(start_);
   if (message.front() == type(MessageType::kEncrypt)) return open_encrypted();
   if (envelope_.encrypted() && envelope_.options_.verify_incoming)
-    return Status(Code::kPermissionDenied, "encryption is configured but remote state is not encrypted");
+    return base::failure(Code::kPermissionDenied, base::Reason::kGossipKey,
+                         "encryption is configured but remote state is not encrypted");
   return message.front() == type(MessageType::kCompress) ? inflate(message, false) : measure(message);
 }
 
 Result<bool> StreamReader::open_encrypted() {
   if (!envelope_.encrypted())
-    return Status(Code::kPermissionDenied, "remote state is encrypted and encryption is not configured");
+    return base::failure(Code::kPermissionDenied, base::Reason::kGossipKey,
+                         "remote state is encrypted and encryption is not configured");
   const std::string_view message = std::string_view(buffer_).substr(start_);
   needed_ = start_ + kStreamHeader;
   if (buffer_.size() < needed_) return false;
@@ -212,7 +215,8 @@ Result<bool> StreamReader::open_encrypted() {
   if (buffer_.size() < needed_) return false;
   const std::string header(message.substr(0, kStreamHeader));
   if (!envelope_.decrypt(message.substr(kStreamHeader, size), header + envelope_.options_.label, opened_))
-    return Status(Code::kPermissionDenied, "no installed keys could decrypt the message");
+    return base::failure(Code::kPermissionDenied, base::Reason::kGossipKey,
+                         "no installed keys could decrypt the message");
   buffer_.clear();
   if (opened_.empty()) return invalid_argument("the message is empty");
   return opened_.front() == type(MessageType::kCompress) ? inflate(opened_, true) : measure(opened_);

@@ -3,8 +3,11 @@
 #include <algorithm>
 #include <array>
 #include <numeric>
+#include <set>
 #include <utility>
 
+#include "lib/cluster/gossip/remote_error.h"
+#include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/env/dial_failure.h"
 #include "lib/foundation/env/env.h"
@@ -168,7 +171,7 @@ class Pool::Conversation {
       case MessageType::kError: {
         StreamError error;
         if (!decode(body, error)) break;
-        return finish({Code::kUnavailable, "remote error: " + std::string(error.error)});
+        return finish(parse_remote_error(error.error));
       }
       default:
         break;
@@ -438,6 +441,7 @@ std::size_t Pool::buffered() const {
 struct Pool::Joining {
   std::size_t pending = 1, joined = 0;  // the call itself is one that is pending
   Code code = Code::kUnavailable;       // of the last failure
+  std::set<base::Reason> reasons;
   std::vector<std::string> failures;
   UniqueFunction<void(Result<std::size_t>)> done;
 
@@ -445,17 +449,25 @@ struct Pool::Joining {
     code = why;
     failures.push_back(std::move(text));
   }
+  base::Reason reason() const {
+    using enum base::Reason;
+    for (const base::Reason each : {kRunsAlone, kOtherCluster, kGossipKey}) {
+      if (reasons.contains(each)) return each;
+    }
+    return kNone;
+  }
   Status summary() const {
     if (failures.empty()) return {};
     std::string text;
     for (const std::string& failure : failures) text += (text.empty() ? "" : "; ") + failure;
-    if (text.find("decrypt") != std::string::npos || text.find("ncrypt") != std::string::npos)
-      return {Code::kPermissionDenied, text + " (check the gossip key)"};
-    return {code == Code::kPermissionDenied ? code : Code::kUnavailable, text};
+    if (reasons.contains(base::Reason::kGossipKey))
+      return base::failure(Code::kPermissionDenied, reason(), text + " (check the gossip key)");
+    return base::failure(code == Code::kPermissionDenied ? code : Code::kUnavailable, reason(), text);
   }
   void finish() {
     if (--pending > 0) return;
-    joined > 0 || failures.empty() ? done(joined) : done(Status(code, base::join_errors(failures)));
+    joined > 0 || failures.empty() ? done(joined)
+                                   : done(base::failure(code, reason(), base::join_errors(failures)));
   }
 };
 
@@ -482,6 +494,7 @@ void Pool::join_address(const env::Endpoint& at, const std::string& name, bool i
     if (status.ok()) {
       ++joining->joined;
     } else {
+      joining->reasons.insert(base::reason_of(status));
       joining->fail(status.code(), "Failed to join " + at.to_string() + ": " + status.message());
     }
     joining->finish();

@@ -26,11 +26,16 @@ enum class Reason : std::uint8_t {
   kNoSuchMethod,
   kCompacted,  ///< the history that a watch needs is gone
 
+  kGossipKey,     ///< the two sides encrypt differently
+  kOtherCluster,  ///< a server of another cluster was refused
+  kRunsAlone,     ///< a development agent accepts no members
+
   kAclsDisabled,
   kAclsNotReady,   ///< the first leader has not created the initial tokens yet
   kAclDownPolicy,  ///< denied because the token could not be verified
   kAclNotFound,
   kNoAuthMethod,
+  kTokensNotReplicated,
   kConnectDisabled,
   kPeeringDisabled,
 

@@ -148,7 +148,7 @@ Status evaluator_error(const Status& cause) {
 
 bool is_limit_error(std::string_view message) {
   const std::size_t at = message.find(kCompileError);
-  if (at == std::string_view::npos) return false;
+  if (at >= message.find_first_of("\"'")) return false;  // absent, or in a caller's text
   message.remove_prefix(at + kCompileError.size());
   return message.starts_with("the expression ") || message.starts_with("more than ");
 }

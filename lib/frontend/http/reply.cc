@@ -107,7 +107,9 @@ void Reply::fail(const Status& failure, const FailureStatus& statuses) && {
 }
 
 int http_status(const Status& failure, const FailureStatus& statuses) {
-  if (failure.message().ends_with(model::kTooManyWrites)) return 503;
+  std::string_view message = failure.message();
+  while (message.starts_with(model::kRelayedFailure)) message.remove_prefix(model::kRelayedFailure.size());
+  if (message == model::kTooManyWrites) return 503;
   return model::exceeds_filter_limit(failure) ? 400 : http_status(failure.code(), statuses);
 }
 

@@ -101,10 +101,10 @@ Async<std::string> apply_write(Backend& backend, std::string_view path, std::str
 }
 
 Code failure_code(const Status& failure) {
-  for (const std::string_view disabled :
-       {"ACL support disabled", "must be enabled in order to use this endpoint",
-        "replication is required for auth methods to function"}) {
-    if (failure.message().ends_with(disabled)) return Code::kFailedPrecondition;
+  using enum base::Reason;
+  for (const base::Reason disabled :
+       {kAclsDisabled, kConnectDisabled, kPeeringDisabled, kTokensNotReplicated}) {
+    if (base::reason_of(failure) == disabled) return Code::kFailedPrecondition;
   }
   return failure.code();
 }

@@ -77,7 +77,9 @@ Result<bool> AccessControl::is_for_primary(const model::AclChange& change, const
   if (change.kind == AclKind::kPolicy || change.kind == AclKind::kRole) return true;
   if (change.kind != AclKind::kToken || change.verb == AclVerb::kLogin ||
       change.verb == AclVerb::kBeginLogin) {
-    if (!has_tokens()) return invalid_argument("Token replication is required for auth methods to function");
+    if (!has_tokens())
+      return base::failure(Code::kInvalidArgument, base::Reason::kTokensNotReplicated,
+                           "Token replication is required for auth methods to function");
     for (const model::AclRecord& record : change.records) {
       if (const auto* method = std::get_if<model::AuthMethodPtr>(&record);
           method && (*method)->token_locality == "global")

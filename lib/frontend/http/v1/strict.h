@@ -33,7 +33,7 @@ bool decode_policy(const Request& request, Reply& reply, Policy& policy, const s
   constexpr std::uint64_t kMaxBytes = std::uint64_t{64} << 10;
   if (refuse_large_body(request, reply, kMaxBytes)) return false;
   const Status status = request.message.body.empty() ? Status() : decode_body(request, policy);
-  const bool is_duration = status.message().find("time: ") != std::string::npos;
+  const bool is_duration = status.message().starts_with("Request decode failed: time: ");
   if (!status.ok()) std::move(reply).text(400, status.message() + (is_duration ? " for " + duration : ""));
   return status.ok();
 }
