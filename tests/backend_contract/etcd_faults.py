@@ -1,5 +1,6 @@
 """etcd with limits, proxies, delays and changing credentials. Each case takes a directory, and starts its own servers."""
 
+import functools
 import os
 import pathlib
 import shutil
@@ -8,7 +9,7 @@ import time
 
 from actor import Actor, addresses
 from contract import ONE, THREE, TWO
-from faults import Relay, relays_behind_a_name
+from faults import Relay, WatchDroppingRelay, relays_behind_a_name
 from harness.check import eventually, expect, until
 from harness.process import environment, run
 from servers import Etcd, EtcdProxy, NarrowEtcd, make_certificate
@@ -155,13 +156,19 @@ def reads_stale_without_a_leader(folder):
     expect("a stale read", actor("get", "a", stale=1)["value"]["value"], "1")
 
 
-def outlives_changes_of_roles_and_passwords(folder):
+def etcd_with_jwt(folder):
+    """Each change of a user or role invalidates its tokens. It has the user app, without a role."""
     key = f"{folder}/jwt.key"
     run("openssl", "genrsa", "-out", key, "2048")
     etcd = Etcd(folder, flags=[f"--auth-token=jwt,priv-key={key},sign-method=RS256", "--bcrypt-cost=4"])
-    for words in "user add root:r", "user grant-role root root", "user add app:a", "user grant-role app root", "auth enable":
-        etcd.ctl(*words.split())
-    etcd.flags.append("--user=root:r")
+    etcd.ctl("user", "add", "app:a")
+    etcd.enable_auth()
+    return etcd
+
+
+def outlives_changes_of_roles_and_passwords(folder):
+    etcd = etcd_with_jwt(folder)
+    etcd.ctl("user", "grant-role", "app", "root")
     password = pathlib.Path(folder, "password")
     password.write_text("a")
     relay = Relay(etcd.hosts[0])
@@ -276,8 +283,95 @@ def many_watches_resume_together(folder):
         until("all views", lambda: {value_of(actor, number) for number in range(200)}, {"x" * size})
 
 
+def a_refused_watch_ends_no_other(folder):
+    etcd = etcd_with_jwt(folder)
+    for words in ("role add app", "role grant-permission app readwrite app/k --prefix", "user grant-role app app",
+                  "role grant-permission app read app/secret"):
+        etcd.ctl(*words.split())
+    actor = Actor(etcd.url.replace("//", "//app:a@"))
+    keys = [f"k{number}" for number in range(50)]
+    for key in keys[0], "secret", *keys[1:-1]:
+        actor("watch_key", key, key)
+    etcd.ctl("role", "revoke-permission", "app", "app/secret")
+    before = etcd.served("Range")
+    actor("watch_key", keys[-1], keys[-1])  # logs in again, which moves all watches to a new stream
+    expect("the refused watch", actor.await_stale("secret")["code"], "permission_denied")
+    actor("begin_puts", "k", count=len(keys), size=1)
+    until("the other views", lambda: {value_of(actor, key) for key in keys}, {"x"})
+    reads = etcd.served("Range") - before
+    expect("they are not listed again", reads < 10, seen=reads)
+
+
+def notices_watches_that_miss_changes(folder):
+    etcd = Etcd(folder, flags=["--max-txn-ops=20"])
+    relay = WatchDroppingRelay(etcd.hosts[0])
+    changes = {"created": "new", "updated": "new", "deleted": None}
+    actors = {key: Actor(f"etcd://{relay.address}/app") for key in changes}
+    for key, actor in actors.items():
+        for number in range(100):
+            actor("watch_key", number, f"k{number}")
+        actor("watch_key", key, key)
+        for value in "first", None if key == "created" else "old":
+            etcd.set_key(key, value)
+            until("the watch runs", functools.partial(value_of, actor, key), value)
+    relay.silence()
+    for key, value in changes.items():
+        etcd.set_key(key, value)
+    until("the views", lambda: {key: value_of(actor, key) for key, actor in actors.items()}, changes, 40)
+    for key, actor in actors.items():
+        actor.await_log("has missed a change")
+        etcd.set_key(key, "last")
+        until("the new stream works", functools.partial(value_of, actor, key), "last", 10)
+
+
+def verifies_working_watches_in_few_requests(folder):
+    etcd = Etcd(folder)
+    etcd.set_instances("web", [ONE, TWO])
+    actor = Actor(etcd.url)
+    actor("watch", "web", "web")
+    for number in range(300):
+        actor("watch_key", number, f"k{number}")
+    etcd.set_instances("web", [TWO, THREE])
+    etcd.set_key("unwatched", "1")
+    before = etcd.served("Range")
+    eventually("the watches are verified", lambda: etcd.served("Txn") >= 5, 40, interval=0.5)
+    time.sleep(17)
+    requests = etcd.served("Range") - before, etcd.served("Txn")
+    expect("none is listed again, or verified twice at one revision", requests[0] < 30 and requests[1] < 10, seen=requests)
+
+
+def outlives_a_restart_behind_an_authenticated_proxy(folder):
+    """The proxy resumes its watches with tokens that are no longer valid, and does not pass on the refusal."""
+    etcd = EtcdProxy(folder)
+    url = etcd.enable_auth()
+    watcher, holder, waiter = Actor(url), Actor(url), Actor(url)
+    watcher("watch_key", "key", "a", stale=1)
+    for each in holder, waiter:
+        each("session", ttl=300000)
+    holder("lock", "job")
+    [held] = etcd.entries("app/job/")
+    waiter.send("lock", "job")
+    eventually("it waits", lambda: len(etcd.entries("app/job/")) == 2)
+    etcd.set_key("a", "old")
+    until("the watch", lambda: value_of(watcher, "key"), "old")
+    for each in watcher, holder, waiter:
+        each.pause()  # so that no probe sees the outage
+    etcd.processes[0].kill()
+    etcd.processes[0].start()
+    etcd.await_ready()
+    for each in watcher, holder, waiter:
+        each.resume()
+    etcd.set_key("a", "new")
+    etcd.ctl("del", held)
+    until("the view and the loss", lambda: (value_of(watcher, "key"), bool(holder.ask("holds", "job")["lost"])),
+          ("new", True), 40)
+    expect("the waiter's lock", waiter.reply()["code"], "ok")
+
+
 CASES = [watches_share_a_stream, leaving_sends_what_has_begun, one_timeout_harms_no_other_call, refuses_a_host_of_another_cluster,
          uses_a_renewed_certificate, a_watch_reports_each_cause, reads_loose_records_and_warns_of_collisions, trusts_a_renewed_ca]
 LONG = [renews_through_the_proxy, renews_during_a_flood, tries_each_address_of_a_name, reads_stale_without_a_leader,
         outlives_changes_of_roles_and_passwords, a_delayed_report_loses_to_a_later_one, follows_a_rebuilt_cluster,
-        follows_a_cluster_rebuilt_behind_the_proxy, many_watches_resume_together]
+        follows_a_cluster_rebuilt_behind_the_proxy, many_watches_resume_together, a_refused_watch_ends_no_other,
+        notices_watches_that_miss_changes, verifies_working_watches_in_few_requests,
+        outlives_a_restart_behind_an_authenticated_proxy]

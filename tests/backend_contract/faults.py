@@ -76,6 +76,29 @@ class Relay:
             sink.sendall(data)
 
 
+class WatchDroppingRelay(Relay):
+    """For HTTP/2 without TLS. After silence(), the streams that have had a response get no more data."""
+
+    def __init__(self, target):
+        self.streams, self.silent = set(), set()
+        super().__init__(target)
+
+    def silence(self):
+        self.silent = self.streams.copy()
+
+    def read(self, source, pieces, is_response):
+        if not is_response:
+            return super().read(source, pieces, is_response)
+        frames = source.makefile("rb")
+        while head := frames.read(9):
+            body, stream, is_data = frames.read(int.from_bytes(head[:3], "big")), (source, head[5:]), head[3] == 0
+            if not (is_data and stream in self.silent):
+                pieces.put((0, head + body))
+            if is_data:
+                self.streams.add(stream)
+        return pieces.put((0, b""))
+
+
 def relays_behind_a_name(folder, target):
     """Returns HOST:PORT of a name with two addresses, and their relays."""
     replace_system_file(folder, "/etc/hosts", "127.0.0.2 server.test\n127.0.0.3 server.test\n")

@@ -146,6 +146,19 @@ class Etcd(Server):
     def is_ready(self):
         return subprocess.run(self.command("get", "ready"), capture_output=True, env=environment(), timeout=30).returncode == 0
 
+    def enable_auth(self):
+        """Returns the URL with the user root."""
+        for words in "user add root:r", "user grant-role root root", "auth enable":
+            self.ctl(*words.split())
+        self.flags.append("--user=root:r")
+        return self.url.replace("//", "//root:r@")
+
+    def served(self, method):
+        """How many calls of a gRPC method have succeeded at the first member."""
+        metrics = request("127.0.0.1", "GET", "/metrics", port=int(self.hosts[0].split(":")[1])).text
+        name = f'grpc_server_handled_total{{grpc_code="OK",grpc_method="{method}"'
+        return next(int(line.split()[-1]) for line in metrics.splitlines() if line.startswith(name))
+
     def entries(self, prefix):
         found = json.loads(self.ctl("get", "--prefix", prefix, "-w", "json")).get("kvs", [])
         return {base64.b64decode(entry["key"]).decode(): entry for entry in found}
@@ -183,6 +196,7 @@ class NarrowEtcd(Etcd):
 
 SLICES = "/apis/discovery.k8s.io/v1/namespaces/shop/endpointslices"
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/shop/leases"
+SERVICES = "/api/v1/namespaces/shop/services"
 CONFIG_MAPS = "/api/v1/namespaces/shop/configmaps"
 RBAC = "/apis/rbac.authorization.k8s.io/v1/namespaces/shop"
 ROLE_FILE = pathlib.Path(__file__).resolve().parents[2] / "packaging/kubernetes/library/role.yaml"

@@ -109,6 +109,7 @@ Client::Client(const Host& host, Cluster& cluster, StalledWrites stalled_writes)
       stalled_writes_(stalled_writes),
       dialer_(host.env),
       watches_([this] { note_contact(*link_); }),
+      audit_(*this, watches_),
       setup_timer_(host.env.make_timer()),
       pulse_timer_(host.env.make_timer()) {}
 
@@ -174,13 +175,14 @@ void Client::confirm_quorum(Purpose purpose, Callback<Unit> done) {
         });
 }
 
-FollowerPtr Client::watch(const KeySpan& span, Index from_revision, OnWatch on_watch) {
+FollowerPtr Client::watch(WatchPosition from, OnWatch on_watch) {
   if (!link_ || !link_->is_ready) return nullptr;
   // etcd authorizes each new watch with the token that its stream began with.
   if (std::exchange(watch_login_, logins_) != logins_ || !watches_.is_open())
     watches_.open(*link_->connection, request_for(kWatchMethod, {}, true));
   if (watches_.empty()) pulse();
-  return watches_.add(span, from_revision, std::move(on_watch));
+  audit_.start();
+  return watches_.add(std::move(from), std::move(on_watch));
 }
 
 /// A quiet watch cannot tell a healthy member from one that is paused or cut off.

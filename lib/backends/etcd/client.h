@@ -12,6 +12,7 @@
 #include "lib/backends/driver/driver.h"
 #include "lib/backends/etcd/cluster.h"
 #include "lib/backends/etcd/streams.h"
+#include "lib/backends/etcd/watch_audit.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/net/dial/opening.h"
 #include "lib/net/grpc/client_protocol.h"
@@ -62,8 +63,8 @@ class Client {
   void confirm_quorum(Purpose purpose, Callback<Unit> done);
 
   /// Call it right after a response; null if the connection has ended since. The watch ends with
-  /// kDeadlineExceeded if the member stalls.
-  FollowerPtr watch(const KeySpan& span, Index from_revision, OnWatch on_watch);
+  /// kDeadlineExceeded if the member stalls, and with kUnavailable if it misses a change.
+  FollowerPtr watch(WatchPosition from, OnWatch on_watch);
 
   WallTime last_contact() const noexcept { return heard_wall_; }
   /// The IP address of the current or last member; empty before the first connection.
@@ -125,6 +126,7 @@ class Client {
   bool probing_ = false;
   LinkPtr link_;
   WatchStream watches_;
+  WatchAudit audit_;
   std::uint64_t last_call_ = 0;
   std::map<std::uint64_t, PendingPtr> calls_;
   std::map<std::pair<bool, std::uint64_t>, PendingPtr> queued_;  // renewals first, then by age

@@ -87,6 +87,7 @@ std::string encode(const RangeRequest& request) {
   writer.field(4, request.revision);
   writer.field(7, request.serializable);
   writer.field(8, request.keys_only);
+  writer.field(10, request.modified_from);
   return message;
 }
 
@@ -96,6 +97,7 @@ Result<RangeResponse> decode_range(std::string_view message) {
   std::vector<std::string_view> entries;
   reader.field(2, entries);
   reader.field(3, response.more);
+  reader.field(4, response.count);
   if (!read_revision(reader, response.revision) || !reader.ok()) return malformed();
   for (const std::string_view bytes : entries) {
     if (!read_entry(bytes, response.entries.emplace_back())) return malformed();

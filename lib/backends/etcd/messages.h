@@ -47,6 +47,7 @@ struct RangeRequest {
   Index revision = 0;  ///< 0: the latest
   bool serializable = false;
   bool keys_only = false;
+  Index modified_from = 0;  ///< omits older entries
 };
 std::string encode(const RangeRequest& request);
 
@@ -54,6 +55,7 @@ struct RangeResponse {
   Index revision = 0;
   std::vector<KeyValue> entries{};
   bool more = false;
+  std::uint64_t count = 0;  ///< of all keys in the span, whatever the limit and the filter
 };
 Result<RangeResponse> decode_range(std::string_view message);
 

@@ -27,17 +27,17 @@ RangeFollower::RangeFollower(Client& client, Options options, RecordObserver<Key
 }
 
 void RangeFollower::list() {
-  next_page_ = {
-      .span = options_.span, .serializable = options_.reading.allow_stale, .keys_only = options_.keys_only};
+  // A watch must not start from a member that is cut off, or from the cache of a proxy.
+  next_page_ = {.span = options_.span,
+                .serializable = options_.reading.allow_stale && options_.reading.once,
+                .keys_only = options_.keys_only};
   listed_ = bytes_ = 0;
   read_page();
 }
 
 void RangeFollower::read_page() {
   next_page_.limit = options_.limit == 0 ? page_size_ : std::min(page_size_, options_.limit - listed_);
-  // A watch must not settle on a member that is cut off, where it would see no change.
-  const bool needs_leader = !options_.reading.allow_stale || !options_.reading.once;
-  client_.range(next_page_, {.what = what_, .work = Work::kRead, .needs_leader = needs_leader},
+  client_.range(next_page_, {.what = what_, .work = Work::kRead, .needs_leader = !next_page_.serializable},
                 lifetime_.guard([this](const Result<RangeResponse>& page) { on_page(page); }));
 }
 
@@ -70,7 +70,7 @@ void RangeFollower::on_page(const Result<RangeResponse>& page) {
   resync_.on_listed();
   bytes_ = 0;
   if (!options_.reading.once) {
-    watch_ = client_.watch(options_.span, next_page_.revision + 1,
+    watch_ = client_.watch({options_.span, next_page_.revision, listed_},
                            [this](const Result<WatchResponse>& response) { on_watch(response); });
   }
   observer_.on_commit(next_page_.revision);

@@ -98,15 +98,28 @@ void WatchStream::open(http2::ClientConnection& connection, http2::Request reque
   numbers_.clear();
   last_requested_ = 0;
   requested_.clear();
+  refusals_.clear();
   takes_ids_ = false;
   create_next();
 }
 
-FollowerPtr WatchStream::add(const KeySpan& span, Index from_revision, OnWatch on_watch) {
-  revision_ = std::max(revision_, from_revision - 1);
-  watches_.emplace(++last_added_, Entry{span, from_revision, std::move(on_watch)});
+FollowerPtr WatchStream::add(WatchPosition from, OnWatch on_watch) {
+  revision_ = std::max(revision_, from.revision);
+  watches_.emplace(++last_added_, Entry{std::move(from), std::move(on_watch)});
   create_next();
   return std::make_unique<Handle>(*this, last_added_);
+}
+
+std::vector<std::uint64_t> WatchStream::running() const {
+  std::vector<std::uint64_t> numbers;
+  numbers.reserve(watches_.size());
+  for (const auto& [number, watch] : watches_) numbers.push_back(number);
+  return numbers;
+}
+
+const WatchPosition* WatchStream::position(std::uint64_t number) const {
+  const auto watch = watches_.find(number);
+  return watch == watches_.end() ? nullptr : &watch->second.position;
 }
 
 /// One at a time until the server has used an ID of ours: proxies may assign their own, and respond in any
@@ -116,7 +129,8 @@ void WatchStream::create_next() {
        rpc_ && next != watches_.end() && (takes_ids_ || requested_.empty()); ++next) {
     last_requested_ = next->first;
     requested_.insert(next->first);
-    rpc_->send(encode_watch(next->second.span, next->second.next_revision, kFirstWatchId + next->first));
+    const WatchPosition& from = next->second.position;
+    rpc_->send(encode_watch(from.span, from.revision + 1, kFirstWatchId + next->first));
   }
 }
 
@@ -125,6 +139,7 @@ void WatchStream::on_created(const WatchResponse& response) {
   takes_ids_ = takes_ids_ || requested_.contains(number);
   if (!takes_ids_ && !requested_.empty()) number = *requested_.begin();
   requested_.erase(number);
+  end_refused();
   create_next();
   const auto watch = watches_.find(number);
   if (watch == watches_.end()) return rpc_->send(encode_watch_cancellation(response.id));
@@ -132,13 +147,21 @@ void WatchStream::on_created(const WatchResponse& response) {
   numbers_[response.id] = number;
 }
 
+/// A refusal does not name its request. The refused ones are those that remain when all others are confirmed.
+void WatchStream::end_refused() {
+  if (refusals_.size() < requested_.size()) return;
+  const std::vector<Status> causes = std::exchange(refusals_, {});
+  auto cause = causes.begin();
+  for (const std::uint64_t number : std::exchange(requested_, {})) end(number, *cause++);
+}
+
 void WatchStream::on_message(std::string_view message) {
   const Result<WatchResponse> response = decode_watch(message);
   if (!response.ok()) return fail(response.status());
   on_contact_();
   if (response->created && response->cancelled && !requested_.empty()) {
-    // A refusal need not say which request it is for.
-    for (const std::uint64_t number : std::exchange(requested_, {})) end(number, cause_of_end(*response));
+    refusals_.push_back(cause_of_end(*response));
+    end_refused();
     return create_next();
   }
   if (response->created && !response->cancelled && !numbers_.contains(response->id)) on_created(*response);
@@ -147,8 +170,15 @@ void WatchStream::on_message(std::string_view message) {
   if (response->cancelled || response->compacted != 0) return end(known->second, cause_of_end(*response));
   if (response->events.empty()) return;
   Entry& watch = watches_.at(known->second);
-  watch.next_revision = response->events.back().entry.modified + 1;
-  revision_ = std::max(revision_, watch.next_revision - 1);
+  for (const WatchEvent& event : response->events) {
+    if (event.deleted) {
+      --watch.position.keys;
+    } else if (event.entry.created == event.entry.modified) {
+      ++watch.position.keys;
+    }
+  }
+  watch.position.revision = response->events.back().entry.modified;
+  revision_ = std::max(revision_, watch.position.revision);
   OnWatch(watch.on_watch)(response);
 }
 

@@ -10,6 +10,7 @@
 #include <optional>
 #include <set>
 #include <string_view>
+#include <vector>
 
 #include "lib/backends/driver/driver.h"
 #include "lib/backends/etcd/failures.h"
@@ -42,6 +43,13 @@ class Rpc {
 /// Receives the events of a watch, and at last the cause of its end. It may destroy the watch's handle.
 using OnWatch = std::function<void(const Result<WatchResponse>&)>;
 
+/// What a watch knows of its keys.
+struct WatchPosition {
+  KeySpan span{};
+  Index revision = 0;      ///< of the listing, and then of the last event
+  std::uint64_t keys = 0;  ///< how many existed at that revision
+};
+
 /// Runs any number of watches on one stream.
 class WatchStream {
  public:
@@ -55,23 +63,28 @@ class WatchStream {
   /// The highest revision that a watch has reached since fail().
   Index revision() const noexcept { return revision_; }
   /// The handle must end before this object. REQUIRES: is_open().
-  FollowerPtr add(const KeySpan& span, Index from_revision, OnWatch on_watch);
+  FollowerPtr add(WatchPosition from, OnWatch on_watch);
   /// Ends the stream and all watches.
   void fail(const Status& cause);
+
+  /// The numbers of the running watches, in order. None is ever reused.
+  std::vector<std::uint64_t> running() const;
+  /// Null if the watch has ended.
+  const WatchPosition* position(std::uint64_t number) const;
+  void end(std::uint64_t number, const Status& cause);
 
  private:
   class Handle;
   struct Entry {
-    KeySpan span;
-    Index next_revision;
+    WatchPosition position;
     OnWatch on_watch;
     std::optional<std::uint64_t> id{};  ///< confirmed by the server
   };
 
   void create_next();
   void on_created(const WatchResponse& response);
+  void end_refused();
   void on_message(std::string_view message);
-  void end(std::uint64_t number, const Status& cause);
   void remove(std::uint64_t number);
 
   const std::function<void()> on_contact_;
@@ -80,6 +93,7 @@ class WatchStream {
   std::uint64_t last_added_ = 0;
   std::uint64_t last_requested_ = 0;
   std::set<std::uint64_t> requested_;  // the numbers of those that await their creation
+  std::vector<Status> refusals_;       // of some of these
   bool takes_ids_ = false;             // the server has used an ID of ours
   Index revision_ = 0;
   std::optional<Rpc> rpc_;

@@ -1,0 +1,107 @@
+#include "lib/backends/etcd/watch_audit.h"
+
+#include <chrono>
+#include <utility>
+
+#include "lib/backends/etcd/client.h"
+#include "lib/foundation/base/strings.h"
+
+namespace discovery::backends::etcd {
+namespace {
+
+constexpr Duration kPauseBetweenRounds = std::chrono::seconds(10);
+/// How long an event may take after a read has shown its change.
+constexpr Duration kDeliveryTime = std::chrono::seconds(5);
+/// A request is full with either. etcd visits every key of a span.
+constexpr std::size_t kSpansPerRequest = 64, kKeysPerRequest = 10'000;
+
+Purpose purpose() { return {.what = "verifying the watches", .work = Work::kRenewal}; }
+
+}  // namespace
+
+WatchAudit::WatchAudit(Client& client, WatchStream& watches)
+    : client_(client), watches_(watches), timer_(client.env().make_timer()) {}
+
+void WatchAudit::start() {
+  if (!std::exchange(running_, true)) timer_->start(kPauseBetweenRounds, [this] { begin_round(); });
+}
+
+void WatchAudit::begin_round() {
+  running_ = !watches_.empty();
+  if (!running_) return;
+  batch_size_ = kSpansPerRequest;
+  // The user may have no permission for other keys than the watched ones.
+  const KeySpan key{watches_.position(watches_.running().front())->span.key};
+  client_.range({.span = key, .keys_only = true}, purpose(),
+                lifetime_.guard([this](const Result<RangeResponse>& response) {
+                  const Index current = response.ok() ? response->revision : 0;
+                  if (std::exchange(verified_, current) != current || !response.ok()) {
+                    for (const std::uint64_t number : watches_.running()) {
+                      if (watches_.position(number)->revision != current) due_.push_back(number);
+                    }
+                  }
+                  send_batch();
+                }));
+}
+
+void WatchAudit::send_batch() {
+  TxnRequest txn;
+  std::vector<Check> batch;
+  for (std::uint64_t keys = 0; !due_.empty() && batch.size() < batch_size_ && keys < kKeysPerRequest;
+       due_.pop_front()) {
+    const WatchPosition* at = watches_.position(due_.front());
+    if (at == nullptr) continue;
+    txn.read({.span = at->span, .limit = 1, .keys_only = true, .modified_from = at->revision + 1});
+    batch.push_back({due_.front(), at->revision});
+    keys += at->keys;
+  }
+  if (batch.empty()) return timer_->start(kDeliveryTime, [this] { end_round(); });
+  client_.txn(txn, false, purpose(),
+              lifetime_.guard([this, batch = std::move(batch)](const Result<TxnResponse>& response) {
+                on_batch(batch, response);
+                send_batch();
+              }));
+}
+
+void WatchAudit::on_batch(const std::vector<Check>& batch, const Result<TxnResponse>& response) {
+  if (response.ok() && response->reads.size() == batch.size()) {
+    for (std::size_t i = 0; i < batch.size(); ++i) {
+      const WatchPosition* at = unmoved(batch[i]);
+      if (at != nullptr && response->reads[i].entries.empty() && response->reads[i].count == at->keys)
+        continue;
+      verified_ = 0;
+      behind_.push_back(batch[i]);
+    }
+  } else if (response.ok() || base::is_outage(response.status())) {
+    verified_ = 0;
+    due_.clear();
+  } else if (batch.size() > 1) {
+    // The cause may be --max-txn-ops, or the permission for one span.
+    batch_size_ = batch.size() / 2;
+    for (const Check& check : batch) due_.push_front(check.number);
+  } else {
+    // The listing that follows verifies the view, or reports the refusal.
+    batch_size_ = kSpansPerRequest;
+    watches_.end(batch.front().number, with_code(Code::kUnavailable, response.status()));
+  }
+}
+
+void WatchAudit::end_round() {
+  timer_->start(kPauseBetweenRounds, [this] { begin_round(); });
+  for (const Check& check : std::exchange(behind_, {})) {
+    const WatchPosition* at = unmoved(check);
+    if (at == nullptr) continue;
+    const Status cause =
+        in_context("the watch of " + base::go_quote(at->span.key),
+                   {Code::kUnavailable, "it has missed a change, so all watches start again"});
+    client_.env().log().write(Level::kWarn, "etcd", cause.message());
+    return watches_.fail(cause);
+  }
+}
+
+const WatchPosition* WatchAudit::unmoved(const Check& check) const {
+  const WatchPosition* at = watches_.position(check.number);
+  return at != nullptr && at->revision == check.revision ? at : nullptr;
+}
+
+}  // namespace discovery::backends::etcd
