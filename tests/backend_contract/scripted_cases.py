@@ -26,6 +26,8 @@ class ScriptedApi(http.server.ThreadingHTTPServer):
         def do_GET(self):
             if self.path == "/readyz":
                 return self.answer(*self.server.readiness)
+            if "/services?" in self.path:
+                return self.answer(*self.server.services)
             self.query = dict(urllib.parse.parse_qsl(urllib.parse.urlsplit(self.path).query))
             self.finished = threading.Event()
             self.server.requests.put(self)
@@ -59,6 +61,7 @@ class ScriptedApi(http.server.ThreadingHTTPServer):
     def __init__(self, folder, user=None, client_ca=None):
         super().__init__(("127.0.0.1", 0), self.Handler)
         self.requests, self.readiness, self.write_results = queue.Queue(), (200, {}), []
+        self.services = 403, {}
         server, cluster = f"http{'s' if client_ca else ''}://127.0.0.1:{self.server_port}", {}
         if client_ca:
             certificate, key = make_certificate(folder)
@@ -333,7 +336,7 @@ def files_survive_mistakes(folder):
 
     actor("watch", "db", "db")
     web.write_text('service { name = "web"')
-    expect("the error", "web.hcl" in actor.await_stale("web")["message"])
+    eventually("the error", lambda: "web.hcl: At 1:" in actor.await_stale("web")["message"])
     expect("the last valid content stays", len(actor.view("web")["value"]), 2)
     expect("other files are not affected", actor.view("db")["live"])
     Actor(files.url).fails("unavailable", "web.hcl", "find", "web")
@@ -371,13 +374,41 @@ def files_keep_instances_after_bad_edits(folder):
 
 def files_refuse_a_repair_that_breaks_another_instance(folder):
     web = pathlib.Path(folder, "web.hcl")
-    text = 'service { name = "web" address = "192.0.2.1" %s = 80 }\nservice { name = "web" address = "192.0.2.2" %s = 80 }'
-    web.write_text(text % ("port", "prot"))
-    actor = Actor(f"file://{web}")
+    for second in '"192.0.2.2" %s = 80', '"192.0.2.1" %s = 81':
+        text = f'service {{ name = "web" address = "192.0.2.1" %s = 80 }}\nservice {{ name = "web" address = {second} }}'
+        web.write_text(text % ("port", "prot"))
+        actor = Actor(f"file://{web}")
+        actor("watch", "web", "web")
+        web.write_text(text % ("prot", "port"))
+        actor.await_log("line 1")
+        view = actor("find", "web")
+        expect("the view", (view["live"], addresses(view)), (False, [ONE]))
+
+
+def files_give_no_partial_view_as_live(folder):
+    files, views = Files(folder), f"{folder}/views"
+    first, second = files.folder / "a.hcl", files.folder / "b.hcl"
+    one, two, three = (f'service {{ name = "web" address = "192.0.2.{number}" port = 80 }}\n' for number in (1, 2, 3))
+    (files.folder / "agent.hcl").write_text('datacenter = "dc1"')
+    first.write_text(one)
+    second.write_text(two)
+    expect("valid files", Actor(files.url, views).run_once("find", "web")["live"])
+    first.write_text(one + three)
+    for text in "", "# nothing", "services = [", two.replace("name", "nmae"), two.replace("port", "prot"):
+        second.write_text(text)
+        for data_dir, wanted in (None, [ONE, THREE]), (views, [ONE, TWO, THREE]):
+            view = Actor(files.url, data_dir).run_once("find", "web")
+            expect(f"a start with {text!r}", (view["live"], addresses(view)), (False, wanted))
+    actor = Actor(files.url, views)
+    expect("another service", actor("find", "db")["live"])
     actor("watch", "web", "web")
-    web.write_text(text % ("pot", "port"))
-    actor.await_stale("web", 5)
-    expect("the instances", addresses(actor.view("web")), [ONE])
+    expect("the error", "b.hcl" in actor.await_stale("web")["message"])
+    second.write_text("services = []")
+    actor.await_addresses("web", [ONE, THREE])
+    first.rename(files.folder / "c.json")
+    actor.await_stale("web")
+    expect("a file that its new name breaks", addresses(actor.view("web")), [ONE, THREE])
+    Actor(f"file://{files.folder}/agent.hcl").fails("unavailable", "defines no services", "find", "web")
 
 
 def files_keep_saved_views_while_invalid(folder):
@@ -385,16 +416,14 @@ def files_keep_saved_views_while_invalid(folder):
     web = files.folder / "web.hcl"
     web.write_text('service { name = "web" address = "192.0.2.1" port = 80 }')
     Actor(files.url, f"{folder}/views").run_once("find", "web")
-    for text in "", "service {", 'name = "web"':
+    for text in "", "# nothing", "service {", 'name = "web"', 'service { name = "web" prot = 80 }':
         web.write_text(text)
         view = Actor(files.url, f"{folder}/views").run_once("watch", "web", "web")
         expect(f"a start with {text!r}", (view["live"], addresses(view)), (False, [ONE]))
     for setting, named in (('address = "192.0.2.1:80"', "without a port"), ('socket_path = "/s"', "socket_path"),
                            ('namespace = "a"', "namespace"), ("weights { pasing = 2 }", "pasing")):
         web.write_text(f'service {{ name = "web" {setting} }}')
-        actor = Actor(files.url, f"{folder}/views")
-        actor.fails("invalid_argument", named, "find", "web")
-        actor.exit()
+        Actor(files.url).fails("invalid_argument", named, "find", "web")
     files.stop()
     expect("the saved view is intact", Actor(files.url, f"{folder}/views").found("web"), [ONE])
 
@@ -443,6 +472,7 @@ CASES = [
     files_survive_mistakes,
     files_keep_instances_after_bad_edits,
     files_keep_saved_views_while_invalid,
+    files_give_no_partial_view_as_live,
     files_refuse_a_repair_that_breaks_another_instance,
     wrong_urls_are_named,
 ]

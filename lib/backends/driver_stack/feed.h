@@ -7,10 +7,12 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <type_traits>
 #include <utility>
 
 #include "lib/agent/remote/answer_files.h"
 #include "lib/backends/driver/driver.h"
+#include "lib/backends/driver/instance_table.h"
 #include "lib/backends/driver_stack/saved_views.h"
 #include "lib/foundation/base/lifetime.h"
 
@@ -103,8 +105,10 @@ class Feed {
 
   void on_snapshot(const Snapshot<T>& snapshot) {
     grace_->cancel();
-    known_.reset();
     causes_.note_success();
+    if (snapshot.is_partial) return on_partial(snapshot);
+    known_.reset();
+    partial_.reset();
     const bool live = snapshot.stale.ok();
     if (live) updated_at_ = context_.env.clock().wall();
     if (view_ && view_->value == snapshot.value && view_->meta.live == live &&
@@ -120,6 +124,21 @@ class Feed {
     if (!live) return tell({error_});
     if (!saved_name_.empty() && !std::exchange(unsaved_, true))
       saving_->start(kSaveInterval, [this] { save(); });
+  }
+
+  void on_partial(const Snapshot<T>& snapshot) {
+    if (partial_ && partial_->value == snapshot.value && error_ == snapshot.stale) return;
+    save();
+    if (view_ && !partial_) known_ = last_known();
+    partial_ = snapshot;
+    error_ = snapshot.stale;
+    bad_record_ = {};
+    if (!view_ && !fell_back_) {
+      fall_back();
+    } else if (!loading_) {
+      show_known();
+    }
+    if (!loading_) tell({error_});
   }
 
   void on_error(const Status& cause) {
@@ -141,33 +160,51 @@ class Feed {
     grace_->cancel();
     view_.reset();
     known_.reset();
+    partial_.reset();
     fell_back_ = true;
     if (!saved_name_.empty()) context_.files->remove(saved_name_);
   }
 
   void fall_back() {
     if (view_ || std::exchange(fell_back_, true)) return;
-    if (known_) {
-      view_ = std::exchange(known_, std::nullopt);
-      return tell({*view_});
-    }
-    if (saved_name_.empty()) return;
+    if (known_ || saved_name_.empty()) return show_known();
     loading_ = true;
     context_.files->load(saved_name_, lifetime_.guard([this](const Result<remote::KeptAnswer>& kept) {
       loading_ = false;
-      if (!view_ && kept.ok() && (error_.ok() || base::is_outage(error_))) show_saved(*kept);
+      if (!view_ && (partial_ || error_.ok() || base::is_outage(error_))) {
+        if (kept.ok()) restore(*kept);
+        show_known();
+      }
       if (!error_.ok()) tell({error_});
     }));
   }
 
-  void show_saved(const remote::KeptAnswer& kept) {
+  void restore(const remote::KeptAnswer& kept) {
     if constexpr (kCanBeSaved) {
       auto value = std::make_shared<T>();
       if (!decode_view(*kept.body, *value).ok()) return;
-      view_ =
+      known_ =
           View<T>{{.index = kept.index, .epoch = epoch_, .live = false, .as_of = kept.at}, std::move(value)};
-      tell({*view_});
     }
+  }
+
+  /// Shows the earlier view together with the partial snapshot, as far as they exist.
+  void show_known() {
+    std::optional<View<T>> view = known_;
+    if constexpr (std::is_same_v<T, Instances>) {
+      if (partial_ && (known_ || view_ || !partial_->value->empty())) {
+        if (view_ && partial_->index < view_->meta.index) ++epoch_;
+        view = View<T>{
+            {.index = partial_->index,
+             .epoch = epoch_,
+             .live = false,
+             .as_of = known_ ? known_->meta.as_of : context_.env.clock().wall()},
+            known_ ? std::make_shared<const T>(united(*partial_->value, *known_->value)) : partial_->value};
+      }
+    }
+    if (!view) return;
+    view_ = std::move(view);
+    tell({*view_});
   }
 
   void save() {
@@ -182,7 +219,8 @@ class Feed {
 
   const FeedContext& context_;
   const std::string saved_name_;
-  std::optional<View<T>> known_;
+  std::optional<View<T>> known_;        // an earlier view, until a complete snapshot replaces it
+  std::optional<Snapshot<T>> partial_;  // the latest snapshot, if it is partial
   std::optional<View<T>> view_;
   Status bad_record_;
   Status error_;  // why view_ is not current

@@ -40,8 +40,7 @@ class DefinitionReader {
       fail(value, "address must be an IP address or a host name, without a port");
     if (default_port_ != 0) instance_.port = default_port_;
     if (!problem_.ok())
-      return {std::string(base::trim(instance_.name)), problem_, false,
-              instance_.name + '\0' + instance_.id + '\0' + instance_.address};
+      return {std::string(base::trim(instance_.name)), problem_, false, hcl::to_json(value)};
     return {instance_.name, instance_, has_checks_};
   }
 
@@ -169,7 +168,7 @@ bool is_misplaced_definition(const hcl::Member& setting) {
 }  // namespace
 
 Result<std::vector<Definition>> read_definitions(const std::string& path, std::string_view bytes,
-                                                 const std::string& default_address, bool had_services) {
+                                                 const std::string& default_address, bool needs_services) {
   const Result<std::string> text = base::decode_user_text(bytes);
   if (!text.ok()) return in_context(path, text.status());
   // What a full disk or a failed script leaves of a file that was being rewritten.
@@ -206,9 +205,12 @@ Result<std::vector<Definition>> read_definitions(const std::string& path, std::s
       instance.node = HostPort{instance.address, instance.port}.to_string();
     });
   }
-  if (had_services && !has_list)
-    return in_context(path, invalid_argument("it no longer defines services; to remove them, write an empty "
-                                             "\"services\" list or delete the file"));
+  const bool is_blank = std::ranges::all_of(*root->as_object(),
+                                            [](const hcl::Member& member) { return member.value.is_null(); });
+  if (!has_list && (needs_services || is_blank))
+    return in_context(
+        path,
+        invalid_argument("it defines no services; if that is intended, write an empty \"services\" list"));
   return definitions;
 }
 

@@ -14,15 +14,15 @@ struct Definition {
   std::string service{};  ///< its name; empty if that is what is wrong
   Result<Instance> instance;
   bool has_checks = false;
-  std::string identity{};  ///< of a broken one, to recognize it after an edit
+  std::string content{};  ///< of a broken one, as JSON, to recognize it after an edit
 };
 
 /// Reads the `service` and `services` keys, and skips an agent's other settings. `path` is for messages, and
 /// selects JSON if it ends in ".json". `bytes` may be in any encoding that editors write. Instances without
-/// an address get `default_address`. kInvalidArgument if the file as a whole cannot be read, or if it
-/// `had_services` and now has neither key. Pure.
+/// an address get `default_address`. kInvalidArgument if the file as a whole cannot be read, if it has no
+/// setting, or if it `needs_services` and has neither key. Pure.
 Result<std::vector<Definition>> read_definitions(const std::string& path, std::string_view bytes,
                                                  const std::string& default_address,
-                                                 bool had_services = false);
+                                                 bool needs_services = false);
 
 }  // namespace discovery::backends

@@ -62,31 +62,37 @@ class FileDriver final : public Driver {
     void update(const Scan& scan, std::uint64_t number, Index index) {
       if (number < first_scan_ || std::exchange(shown_, index) == index) return;
       if (!scan.error.ok()) return table_.fail(scan.error);
-      Status stale, unread;
+      Status outdated;  // a refused edit of a file that has the service
+      Status refused;   // of any file
+      Status missing;   // why instances may be unknown
       bool found = false;
       table_.begin_listing();
       for (const auto& [path, file] : scan.files) {
-        if (!file.error.ok()) table_.set(path, {}, file.error);
-        if (!file.definitions) unread = file.error;
-        if (!file.definitions || !add(path, *file.definitions)) continue;
-        found = true;
-        if (stale.ok()) stale = file.error;
+        if (!file.error.ok()) {
+          table_.set(path, {}, file.error);
+          refused = file.error;
+        }
+        if (!file.definitions) {
+          missing = with_code(Code::kUnavailable, file.error);
+        } else if (add(path, *file.definitions, missing)) {
+          found = true;
+          if (outdated.ok()) outdated = file.error;
+        }
       }
-      // The service may be in a file that this process has never read. A saved view is better than none.
-      if (!has_view_ && !found && !unread.ok()) return table_.fail({Code::kUnavailable, unread.message()});
-      has_view_ = true;
-      table_.commit(index, stale);
+      if (!missing.ok()) return table_.commit(index, outdated.ok() ? missing : outdated, true);
+      table_.commit(index, found ? outdated : refused);
     }
 
    private:
-    /// Returns whether the file defines the service.
-    bool add(const std::string& path, const std::vector<Definition>& definitions) {
+    /// Returns whether the file has an instance. Sets `broken` for an invalid definition that may be one.
+    bool add(const std::string& path, const std::vector<Definition>& definitions, Status& broken) {
       bool found = false;
       for (const Definition& each : definitions) {
         if (!service_.empty() && !each.service.empty() && !base::equal_ignoring_case(each.service, service_))
           continue;
         if (!each.instance.ok()) {
-          table_.set(each.instance.status().message(), {}, each.instance.status());
+          broken = each.instance.status();
+          table_.set(broken.message(), {}, broken);
           continue;
         }
         found = true;
@@ -101,7 +107,6 @@ class FileDriver final : public Driver {
     const std::string service_;
     const std::uint64_t first_scan_;
     Index shown_ = 0;
-    bool has_view_ = false;
     InstanceTable table_;
   };
 

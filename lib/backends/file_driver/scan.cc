@@ -10,20 +10,21 @@ namespace discovery::backends {
 namespace {
 
 /// An edit is refused as a whole if it breaks a definition, which would remove an instance. One that was
-/// broken before does not block changes to the others.
+/// broken before, and is unchanged, does not block changes to the others.
 Status apply_edit(DefinitionFile& file, const std::string& path, const std::string& bytes,
-                  const std::string& default_address) {
+                  const std::string& default_address, bool is_only_file) {
   bool had_services = false;
-  std::map<std::string_view, int> broken;  // by identity
+  std::map<std::string_view, int> broken;  // by content
   for (std::size_t i = 0; file.definitions && i < file.definitions->size(); ++i) {
     const Definition& each = (*file.definitions)[i];
     had_services = had_services || each.instance.ok();
-    if (!each.instance.ok()) ++broken[each.identity];
+    if (!each.instance.ok()) ++broken[each.content];
   }
-  Result<std::vector<Definition>> read = read_definitions(path, bytes, default_address, had_services);
+  Result<std::vector<Definition>> read =
+      read_definitions(path, bytes, default_address, had_services || is_only_file);
   if (!read.ok()) return read.status();
   for (const Definition& each : *read) {
-    if (had_services && !each.instance.ok() && --broken[each.identity] < 0) return each.instance.status();
+    if (had_services && !each.instance.ok() && --broken[each.content] < 0) return each.instance.status();
   }
   file.definitions = std::make_shared<const std::vector<Definition>>(*std::move(read));
   return {};
@@ -69,7 +70,7 @@ Scan scan_definitions(env::Files& files, const std::string& path, const std::str
     DefinitionFile& file = scan.files[each] =
         before == previous.files.end() ? DefinitionFile() : before->second;
     if (std::exchange(file.digest, digest) == digest && before != previous.files.end()) continue;
-    file.error = bytes.ok() ? apply_edit(file, each, *bytes, default_address) : bytes.status();
+    file.error = bytes.ok() ? apply_edit(file, each, *bytes, default_address, !names.ok()) : bytes.status();
   }
   return scan;
 }
