@@ -13,6 +13,8 @@ namespace {
 
 /// How often try_acquire() repeats a write that has failed although the Lease is free.
 constexpr int kMaxConflicts = 5;
+/// The longest Lease whose expiry try_acquire() waits for.
+constexpr Duration kMaxAwaitedExpiry = std::chrono::minutes(1);
 constexpr int kRenewalsPerTtl = 3;
 constexpr int kRetriesPerTtl = 12;
 constexpr std::size_t kMaxSightings = 4096;
@@ -121,6 +123,7 @@ class LeaseLocks::LeaseClaim final : public api::Claim {
         spec_(std::move(spec)),
         name_(lease_name(spec_.key)),
         number_(env_.random().next()),
+        is_first_sight_(!locks.sightings_.contains(name_)),
         observer_(observer),
         pause_(env_.make_timer()),
         expiry_(env_.make_timer()),
@@ -154,8 +157,17 @@ class LeaseLocks::LeaseClaim final : public api::Claim {
     observer_.on_retry(cause);
   }
 
+  /// A process that tries only once would never see a dead holder's Lease expire. So its try watches one that
+  /// looks abandoned, until it expires or changes.
+  bool awaits_expiry() {
+    const std::optional<LeaseRecord>& record = lease_.record();
+    if (!is_first_sight_ || !record || record->protection() > kMaxAwaitedExpiry) return false;
+    if (awaited_.empty() && record->looks_abandoned(env_.clock().wall())) awaited_ = record->signature;
+    return awaited_ == record->signature;
+  }
+
   void wait() {
-    if (!spec_.wait) return end(conflict());
+    if (!spec_.wait && !awaits_expiry()) return end(conflict());
     pause_->cancel();
     conflicts_ = 0;
     retry_.note_success();
@@ -298,9 +310,11 @@ class LeaseLocks::LeaseClaim final : public api::Claim {
   const api::ClaimSpec spec_;
   const std::string name_;
   const std::uint64_t number_;
+  const bool is_first_sight_;  // the agent has not seen the Lease before
   api::ClaimObserver& observer_;
   std::optional<Term> term_;  // of the latest attempt; earlier ones can no longer apply
   Index attempted_ = 0;       // the version that the latest request was based on
+  std::string awaited_;       // the signature of the Lease that looked abandoned
   Duration deadline_{};
   Status last_failure_;
   base::RetryState retry_;

@@ -55,6 +55,16 @@ std::string renewal_operations(const Term& term, WallTime now) {
          patch_operation("add", "/spec/renewTime", json_text(micro_time(now)));
 }
 
+std::optional<std::chrono::sys_seconds> read_time(const Message& parent, Field field) {
+  if (parent.is_json()) {
+    const auto time = base::parse_timestamp(parent.text(field));
+    if (time) return std::chrono::sys_seconds(std::chrono::floor<std::chrono::seconds>(*time));
+  } else if (const auto seconds = parent.child(field).number({1, "seconds"})) {
+    return std::chrono::sys_seconds(std::chrono::seconds(*seconds));
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 bool is_object_name(std::string_view name) {
@@ -96,6 +106,10 @@ std::optional<Leader> LeaseRecord::leader() const {
   return term && term->holder == holder ? Leader{value, holder, term->fence} : Leader{holder, holder, 0};
 }
 
+bool LeaseRecord::looks_abandoned(WallTime now) const {
+  return renewed && *renewed < std::chrono::floor<std::chrono::seconds>(now - protection());
+}
+
 bool LeaseRecord::is_renewal_or_release_of(const LeaseRecord& earlier) const {
   if (uid != earlier.uid || transitions != earlier.transitions || earlier.holder.empty()) return false;
   return holder.empty() ? seconds == 1 : holder == earlier.holder && seconds >= earlier.seconds;
@@ -128,7 +142,8 @@ Result<LeaseRecord> read_lease(const Message& given) {
                      .seconds = count({2, "leaseDurationSeconds"}),
                      .transitions = count({5, "leaseTransitions"}),
                      .term = parse_term(annotation_of(lease, kTermAnnotation)),
-                     .value = base::percent_decode(annotation_of(lease, kValueAnnotation))};
+                     .value = base::percent_decode(annotation_of(lease, kValueAnnotation)),
+                     .renewed = read_time(spec, {4, "renewTime"})};
   if (record.term && record.term->transitions != record.transitions) record.term.reset();
   record.signature = record.uid + " " + std::to_string(record.transitions) + " " +
                      std::to_string(record.protection().count()) + " " + record.holder + " " +

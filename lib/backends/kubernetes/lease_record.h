@@ -44,11 +44,14 @@ struct LeaseRecord {
   std::optional<Term> term{};  ///< unless it is void, or was released
   std::string value{};
   std::string signature{};  ///< changes with each renewal and each change of the holder
+  std::optional<std::chrono::sys_seconds> renewed{};  ///< by the holder's clock
 
   /// How long others must wait after they have seen this signature. Only its holder's release ends a term
   /// early.
   Duration protection() const;
   std::optional<Leader> leader() const;
+  /// Whether it has expired if the holder's clock agrees with `now`. Never a reason to take it.
+  bool looks_abandoned(WallTime now) const;
   /// A release, ours or client-go's, clears the holder and sets the duration to one second.
   bool is_renewal_or_release_of(const LeaseRecord& earlier) const;
 };
