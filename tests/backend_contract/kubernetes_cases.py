@@ -11,7 +11,7 @@ from actor import Actor, addresses, values
 from contract import ONE, TWO
 from harness.check import eventually, expect, until
 from harness.process import Piped, environment
-from servers import CONFIG_MAPS, LEASES, RBAC, SLICES, endpoint_slice
+from servers import CONFIG_MAPS, LEASES, RBAC, SERVICES, SLICES, endpoint_slice
 
 
 def pod(name, address, **conditions):
@@ -191,5 +191,32 @@ def shares_leases_with_client_go(server, _):
     actor("lock", "shared")
 
 
+def names_an_external_service(server, _):
+    actor = Actor(server.url_of("admin"))
+    expect("an absent service", addresses(actor("watch", "alias", "alias")), [])
+    external = {"metadata": {"name": "alias"}, "spec": {"type": "ExternalName", "externalName": "db.test"}}
+    server.apply(SERVICES, external)
+    expect("the error", "db.test" in actor.await_stale("alias")["message"])
+    actor.fails("failed_precondition", "db.test", "find", "alias")
+    server.call("DELETE", f"{SERVICES}/alias")
+    actor.await_addresses("alias", [])
+    server.set_instances("alias", [ONE])
+    actor.await_addresses("alias", [ONE])
+
+
+def a_periodic_job_recovers_from_a_crash(server, _):
+    crashed, later = Actor(server.url), Actor(server.url)
+    for each in crashed, later:
+        each("session", ttl=3000)
+    crashed("try", "periodic")
+    crashed.kill()
+    duration = server.call("GET", f"{LEASES}/periodic")["spec"]["leaseDurationSeconds"]
+    time.sleep(duration + 1)
+    began = time.monotonic()
+    later("try", "periodic")
+    expect("it has watched the Lease for its whole duration", time.monotonic() - began >= duration)
+
+
 CASES = [reads_endpoint_slices, reads_config_maps, names_missing_permissions, runs_in_a_pod, protects_the_holder_from_edits,
-         notices_a_paused_server_and_a_410, candidates_outlive_restarts, shares_leases_with_client_go]
+         notices_a_paused_server_and_a_410, candidates_outlive_restarts, shares_leases_with_client_go,
+         names_an_external_service, a_periodic_job_recovers_from_a_crash]

@@ -134,6 +134,48 @@ def chooses_one_port_for_a_service(folder):
         actor.await_log('no port "grpc"')
 
 
+def a_new_port_keeps_the_ready_pods(folder):
+    api = ScriptedApi(folder)
+    actor = Actor(api.url)
+    old = endpoint_slice("old", "web", ["192.0.2.1"], {"web": 80})
+    for ports, ready, wanted in (({"admin": 81, "web": 80}, False, [ONE]), ({"admin": 81, "web": 80}, True, [ONE, TWO]),
+                                 ({"api": 81}, False, [ONE]), ({"http": 81, "web": 80}, False, [ONE])):
+        actor.send("find", "web")
+        api.next().answer(200, listing(5, old, endpoint_slice("new", "web", [pod("b", "192.0.2.2", ready=ready)], ports)))
+        expect(f"a pod with {ports}, ready: {ready}", addresses(actor.reply()["result"]), wanted)
+    watch = begin_watch(api, actor, old, endpoint_slice("new", "web", ["192.0.2.2"], {"admin": 81, "web": 80}))
+    expect("the IDs", [each["id"] for each in actor.view("web")["value"]], [ONE, TWO])
+    watch.answer(200)
+    watch.event("DELETED", versioned("old", 6))
+    actor.await_addresses("web", ["192.0.2.2:81"])
+
+
+def an_external_name_is_no_empty_service(folder):
+    api = ScriptedApi(folder)
+    actor = Actor(api.url)
+    external = {"metadata": {"name": "db"}, "spec": {"type": "ExternalName", "externalName": "db.test"}}
+    for response, code in (((200, listing(5, external)), "failed_precondition"), ((200, listing(5)), "ok"),
+                           ((500, {}), "unavailable"), ((403, {}), "ok")):
+        api.services, api.readiness = response, (403, {})
+        actor.send("find", "db")
+        api.next().answer(200, listing(5))
+        expect(f"with {response}", actor.reply()["code"], code)
+    actor.await_log("ExternalName")
+
+
+def a_try_trusts_no_clock(folder):
+    api = ScriptedApi(folder)
+    actor = Actor(api.url)
+    actor("session")
+    actor.send("try", "job")
+    held = {"holderIdentity": "other", "leaseDurationSeconds": 50}
+    api.next().answer(200, listing(5, lease(5, **held, renewTime="2001-01-01T00:00:00.000000Z")))
+    watch = api.next(watch="true")
+    watch.answer(200)
+    watch.event("MODIFIED", lease(6, **held, renewTime="2001-01-01T00:00:02.000000Z"))
+    expect("a holder whose clock is behind", actor.reply()["code"], "conflict")
+
+
 def terminating_pods_are_the_last_resort(folder):
     api = ScriptedApi(folder)
     actor = Actor(api.url)
@@ -210,6 +252,7 @@ def a_holder_without_a_watch_notices_a_deletion(folder):
 
 CASES = [a_starting_server_is_an_outage, a_waiting_claim_outlives_refusals, renews_credentials_of_its_first_context,
          respects_a_deleted_lease_across_calls, a_status_code_proves_nothing_about_a_lease, a_throttled_watch_waits_and_resumes,
-         chooses_one_port_for_a_service, terminating_pods_are_the_last_resort, reads_a_repaired_kubeconfig]
+         chooses_one_port_for_a_service, terminating_pods_are_the_last_resort, reads_a_repaired_kubeconfig,
+         a_new_port_keeps_the_ready_pods, an_external_name_is_no_empty_service, a_try_trusts_no_clock]
 LONG = [a_probe_ends_no_watch_that_works, tries_each_address_of_the_api_server, uses_renewed_client_certificates,
         a_holder_without_a_watch_notices_a_deletion]

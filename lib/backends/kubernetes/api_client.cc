@@ -232,6 +232,7 @@ class ApiClient::Exchange final : public Follower {
     if (is_probe() && has_lost_storage(response.body))
       return fail(base::failure(Code::kUnavailable, base::Reason::kNoLeader, "it cannot reach its storage"));
     const Status cause = error_in(response);
+    if (status == 403 && request_.may_be_forbidden) return fail(cause);
     if ((status == 401 || status == 403) && request_.address.empty()) return on_refused(cause);
     if (status == 401 && !request_.anonymous)
       (void)client_.access_.refresh(access_.generation, true);  // for the next probe

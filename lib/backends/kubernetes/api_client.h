@@ -29,6 +29,7 @@ struct ApiRequest {
   std::function<void()> on_accepted{};  ///< called soon after a watch's response has begun
   std::string address{};                ///< one of the server's; empty: any
   bool anonymous = false;               ///< without the Authorization header
+  bool may_be_forbidden = false;        ///< a 403 is expected, and is returned at once
 };
 
 /// Sends requests to the API server over HTTP/1.1. Each watch has a connection; other requests share some.

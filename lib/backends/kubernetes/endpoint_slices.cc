@@ -23,18 +23,19 @@ struct SliceHead {
   std::size_t digest = 0;
 };
 
-PortChoice choose_port(const SliceOptions& options, SliceHead& head) {
+std::map<PortChoice, std::uint16_t> rank_ports(const SliceOptions& options, const SliceHead& head) {
   using Rank = PortChoice::Rank;
   const auto rank = [&](const auto& port) {
     if (!options.port.empty() && (port.first == options.port || std::to_string(port.second) == options.port))
       return Rank::kWanted;
     return port.first == "http" ? Rank::kHttp : head.not_tcp.contains(port.first) ? Rank::kOther : Rank::kTcp;
   };
-  const auto best = std::min_element(head.ports.begin(), head.ports.end(),
-                                     [&](const auto& a, const auto& b) { return rank(a) < rank(b); });
-  if (best == head.ports.end()) return {};
-  head.port = best->second;
-  return {rank(*best), std::string(rank(*best) == Rank::kWanted ? "" : best->first)};
+  std::map<PortChoice, std::uint16_t> ranked;
+  for (const auto& port : head.ports)
+    ranked.emplace(PortChoice{rank(port), std::string(rank(port) == Rank::kWanted ? "" : port.first)},
+                   port.second);
+  if (ranked.empty()) ranked.emplace(PortChoice(), 0);
+  return ranked;
 }
 
 Result<Instance> read_endpoint(const Message& given, const SliceHead& head) {
@@ -103,8 +104,9 @@ SliceInstances read_slice(const Message& given, const SliceOptions& options,
     skip(invalid_argument("it is malformed"));
     return result;
   }
-  result.port = choose_port(options, head);
-  if (!options.port.empty() && result.port.rank != PortChoice::Rank::kWanted && !endpoints.empty()) {
+  result.ports = rank_ports(options, head);
+  head.port = result.ports.begin()->second;
+  if (!options.port.empty() && !result.ports.contains({PortChoice::Rank::kWanted}) && !endpoints.empty()) {
     if (options.port_required || head.ports.size() > 1)
       skip(invalid_argument("it has no port " + base::go_quote(options.port)));
     if (options.port_required) return result;
@@ -126,13 +128,41 @@ SliceInstances read_slice(const Message& given, const SliceOptions& options,
       continue;
     }
     const Health health = result.instances.back()->health;
-    result.has_ready = result.has_ready || health == Health::kPassing;
+    if (health == Health::kPassing) ++result.ready;
     if (health == Health::kMaintenance &&
         endpoint.child({2, "conditions"}).flag({2, "serving"}).value_or(true))
       result.still_serving.push_back(result.digests.size());
     result.digests.push_back(digest);
   }
   return result;
+}
+
+PortChoice choose_port(std::span<const SliceInstances* const> slices) {
+  std::map<PortChoice, std::pair<std::size_t, std::size_t>> endpoints;  // ready, and still serving
+  for (const SliceInstances* slice : slices) {
+    if (slice->instances.empty()) continue;
+    const PortChoice& first = slice->ports.begin()->first;
+    if (first.rank == PortChoice::Rank::kWanted) return first;
+    if (first.rank == PortChoice::Rank::kNone) continue;
+    for (const auto& [port, number] : slice->ports) {
+      // Otherwise one pod that only exports metrics would draw all calls to that port.
+      if (port.rank != first.rank || (port != first && port.name.find("metrics") != std::string::npos))
+        continue;
+      endpoints[port].first += slice->ready;
+      endpoints[port].second += slice->still_serving.size();
+    }
+  }
+  const auto best = std::ranges::max_element(endpoints, {}, [](const auto& entry) { return entry.second; });
+  return best == endpoints.end() ? PortChoice() : best->first;
+}
+
+InstancePtr at_port(const InstancePtr& endpoint, std::uint16_t port) {
+  if (endpoint->port == port) return endpoint;
+  auto moved = std::make_shared<Instance>(*endpoint);
+  if (moved->id == HostPort{moved->address, moved->port}.to_string())
+    moved->id = HostPort{moved->address, port}.to_string();
+  moved->port = port;
+  return moved;
 }
 
 InstancePtr merge_endpoints(std::span<const InstancePtr> duplicates) {

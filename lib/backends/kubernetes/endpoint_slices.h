@@ -5,6 +5,7 @@
 /// Pure.
 
 #include <cstddef>
+#include <map>
 #include <span>
 #include <string>
 #include <vector>
@@ -17,12 +18,12 @@ namespace discovery::backends::kubernetes {
 inline constexpr std::string_view kServiceLabel = "kubernetes.io/service-name";
 
 struct SliceOptions {
-  std::string port{};          ///< a name or number; empty: "http", else the first by name, preferring TCP
+  std::string port{};          ///< a name or number; empty: see choose_port()
   bool port_required = false;  ///< if false, a service without that port gets the default
   Family family = Family::kBoth;
 };
 
-/// The port that a slice would serve. The least of a service's slices is the service's port.
+/// A port of a service. Lesser ones are preferred.
 struct PortChoice {
   enum class Rank : std::uint8_t { kWanted, kHttp, kTcp, kOther, kNone };
   Rank rank = Rank::kNone;
@@ -35,11 +36,11 @@ struct PortChoice {
 };
 
 struct SliceInstances {
-  Instances instances{};
+  Instances instances{};               ///< at the first of `ports`
   std::vector<std::size_t> digests{};  ///< of each instance's endpoint and the slice's ports; 0: unknown
   Status problem{};                    ///< what was skipped
-  PortChoice port{};
-  bool has_ready = false;
+  std::map<PortChoice, std::uint16_t> ports{};  ///< a slice without any has Rank::kNone
+  std::size_t ready = 0;
   std::vector<std::size_t>
       still_serving{};  ///< the positions of terminating instances that pass their probes
 };
@@ -48,6 +49,14 @@ struct SliceInstances {
 SliceInstances read_slice(const Message& slice, const SliceOptions& options,
                           std::span<const InstancePtr> known = {},
                           std::span<const std::size_t> known_digests = {});
+
+/// The port of a service: the wanted one if any endpoint has it. Otherwise the one with the most ready
+/// endpoints, then with the most that still serve, then the least. An endpoint counts for its ports of the
+/// best rank, but for one that is named for metrics only if that is its first.
+PortChoice choose_port(std::span<const SliceInstances* const> slices);
+
+/// The same endpoint at another of its ports.
+InstancePtr at_port(const InstancePtr& endpoint, std::uint16_t port);
 
 /// A pod is in a slice for each IP family, and in two while it is being moved. The result has its IPv4
 /// address, and both as the tagged addresses "lan_ipv4" and "lan_ipv6".

@@ -49,8 +49,9 @@ void Informer::read_page(std::string_view token) {
   std::string path = collection_.path() + "?limit=" + std::to_string(kObjectsPerPage);
   if (!collection_.selector.empty()) path += "&" + collection_.selector;
   if (!token.empty()) path += "&continue=" + base::percent_encode(token);
-  request_ = client_.send({.path = std::move(path), .what = what("listing")},
-                          [this](const Result<std::string>& body) { on_page(body); });
+  request_ = client_.send(
+      {.path = std::move(path), .what = what("listing"), .may_be_forbidden = collection_.may_be_forbidden},
+      [this](const Result<std::string>& body) { on_page(body); });
 }
 
 void Informer::on_page(const Result<std::string>& body) {
@@ -97,7 +98,8 @@ void Informer::watch() {
        .what = what("watching"),
        .timeout = std::chrono::seconds(seconds) + kWatchMargin,
        .on_body = [this](std::string_view bytes) { return on_events(bytes); },
-       .on_accepted = throttled_for_ > Duration::zero() ? [this] { on_resumed(); } : std::function<void()>()},
+       .on_accepted = throttled_for_ > Duration::zero() ? [this] { on_resumed(); } : std::function<void()>(),
+       .may_be_forbidden = collection_.may_be_forbidden},
       [this](const Result<std::string>& body) { on_watch_ended(body.status()); });
 }
 

@@ -12,13 +12,14 @@ namespace discovery::backends::kubernetes {
 struct Collection {
   std::string api;  ///< "/api/v1" or "/apis/GROUP/VERSION"
   std::string name_space;
-  std::string resource;    ///< "leases"
-  std::string selector{};  ///< a parameter of the query, percent-encoded; empty: all
+  std::string resource;           ///< "leases"
+  std::string selector{};         ///< a parameter of the query, percent-encoded; empty: all
+  bool may_be_forbidden = false;  ///< as in ApiRequest
 
   std::string path() const { return api + "/namespaces/" + name_space + "/" + resource; }
   /// Only the object of that name.
   Collection named(const std::string& name) const {
-    return {api, name_space, resource, "fieldSelector=metadata.name%3D" + name};
+    return {api, name_space, resource, "fieldSelector=metadata.name%3D" + name, may_be_forbidden};
   }
 };
 

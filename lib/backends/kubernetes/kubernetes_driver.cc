@@ -3,12 +3,14 @@
 #include <algorithm>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "lib/backends/kubernetes/config_maps.h"
 #include "lib/backends/kubernetes/endpoint_slices.h"
+#include "lib/backends/kubernetes/external_name.h"
 #include "lib/backends/kubernetes/lease_locks.h"
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/strings.h"
@@ -20,14 +22,23 @@ constexpr const char* kNamespaceFile = "/var/run/secrets/kubernetes.io/serviceac
 
 bool is_label_name(std::string_view name) { return cloud::is_dns_label(name) && is_object_name(name); }
 
+/// Of all services if `service` is empty.
+Collection slices_of(const std::string& name_space, const std::string& service) {
+  return {"/apis/discovery.k8s.io/v1", name_space, "endpointslices",
+          "labelSelector=" + base::percent_encode(kServiceLabel) + (service.empty() ? "" : "%3D" + service)};
+}
+
 class SliceFollower final : public Follower, private RecordObserver<Message> {
  public:
-  SliceFollower(const Host& host, ApiClient& client, Collection slices, const ServiceQuery& query,
-                SliceOptions options, Reading reading, Emit<Instances> emit)
-      : options_(std::move(options)),
+  SliceFollower(const Host& host, ApiClient& client, const ServiceQuery& query, SliceOptions options,
+                ExternalNameCheck::Target target, Reading reading, Emit<Instances> emit)
+      : client_(client),
+        target_(std::move(target)),
+        reading_(reading),
+        options_(std::move(options)),
         is_one_service_(!query.service.empty()),
         table_(host, query, std::move(emit), merge_endpoints),
-        informer_(client, std::move(slices), reading, *this) {}
+        informer_(client, slices_of(target_.name_space, target_.service), reading, *this) {}
 
  private:
   enum class Use : std::uint8_t { kUndecided, kNormal, kLastResort, kLacksPort };
@@ -39,6 +50,7 @@ class SliceFollower final : public Follower, private RecordObserver<Message> {
   void on_listing() override {
     table_.begin_listing();
     slices_.clear();
+    external_.reset();
   }
   void on_put(const Message& object) override {
     Slice& slice = slices_[std::string(meta_of(object).name)];
@@ -48,28 +60,45 @@ class SliceFollower final : public Follower, private RecordObserver<Message> {
     table_.erase(name);
     slices_.erase(std::string(name));
   }
-  void on_error(const Status& cause) override { table_.fail(cause); }
+  void on_error(const Status& cause) override {
+    external_.reset();
+    table_.fail(cause);
+  }
 
   /// The port, and whether terminating pods serve, depend on all slices of the service.
   void on_commit(Index index) override {
+    std::vector<const SliceInstances*> all;
+    all.reserve(slices_.size());
+    for (const auto& [name, slice] : slices_) all.push_back(&slice.read);
+    const PortChoice before = port_;
     // A service that has had the wanted port does not fall back to another one.
-    if (port_.rank != PortChoice::Rank::kWanted) port_ = {};
-    for (const auto& [name, slice] : slices_) {
-      if (!slice.read.instances.empty() && slice.read.port < port_) port_ = slice.read.port;
-    }
-    const bool has_ready = std::ranges::any_of(slices_, [&](const auto& entry) {
-      return entry.second.read.has_ready && entry.second.read.port == port_;
-    });
+    if (port_.rank != PortChoice::Rank::kWanted) port_ = choose_port(all);
+    const bool has_ready = std::ranges::any_of(
+        all, [&](const SliceInstances* slice) { return slice->ready > 0 && slice->ports.contains(port_); });
     for (auto& [name, slice] : slices_) {
       Use use = has_ready ? Use::kNormal : Use::kLastResort;
-      if (is_one_service_ && !slice.read.instances.empty() && slice.read.port != port_) use = Use::kLacksPort;
-      if (std::exchange(slice.use, use) != use) show(name, slice.read, use);
+      if (is_one_service_ && !slice.read.instances.empty() && !slice.read.ports.contains(port_))
+        use = Use::kLacksPort;
+      if (std::exchange(slice.use, use) != use || port_ != before) show(name, slice.read, use);
     }
-    table_.commit(index);
+    index_ = index;
+    if (!slices_.empty()) {
+      external_.reset();
+    } else if (is_one_service_ && !external_) {
+      external_.emplace(client_, target_, reading_, [this] { publish(); });
+    }
+    publish();
+  }
+
+  void publish() {
+    const std::optional<Status> verdict = external_ ? external_->verdict() : Status();
+    if (verdict) verdict->ok() ? table_.commit(index_) : table_.fail(*verdict);
   }
 
   void show(const std::string& name, SliceInstances& slice, Use use) {
-    if (use == Use::kNormal) {
+    const auto chosen = slice.ports.find(port_);
+    const bool moves = chosen != slice.ports.end() && chosen != slice.ports.begin();
+    if (use == Use::kNormal && !moves) {
       slice.instances = table_.set(name, std::move(slice.instances), slice.problem);
     } else if (use == Use::kLacksPort) {
       const std::string& port = port_.rank == PortChoice::Rank::kWanted ? options_.port : port_.name;
@@ -78,7 +107,11 @@ class SliceFollower final : public Follower, private RecordObserver<Message> {
                             invalid_argument("it has no port " + base::go_quote(port))));
     } else {
       Instances shown = slice.instances;
-      for (const std::size_t at : slice.still_serving) {
+      if (moves) {
+        for (InstancePtr& each : shown) each = at_port(each, chosen->second);
+      }
+      for (std::size_t i = 0; use == Use::kLastResort && i < slice.still_serving.size(); ++i) {
+        const std::size_t at = slice.still_serving[i];
         auto serving = std::make_shared<Instance>(*shown[at]);
         serving->health = Health::kWarning;
         serving->weight = 1;
@@ -89,11 +122,16 @@ class SliceFollower final : public Follower, private RecordObserver<Message> {
     }
   }
 
+  ApiClient& client_;
+  const ExternalNameCheck::Target target_;
+  const Reading reading_;
   const SliceOptions options_;
   const bool is_one_service_;
   PortChoice port_;
   InstanceTable table_;
   std::map<std::string, Slice> slices_;
+  Index index_ = 0;
+  std::optional<ExternalNameCheck> external_;  // while the service is known to have no slices
   Informer informer_;
 };
 
@@ -117,8 +155,8 @@ class KubernetesDriver final : public Driver {
   Result<FollowerPtr> follow_service(const ServiceQuery& query, Reading reading,
                                      Emit<Instances> emit) override {
     if (!query.tags.empty()) return unsupported("Lookup::tags");
-    Collection slices{"/apis/discovery.k8s.io/v1", namespace_, "endpointslices",
-                      "labelSelector=" + base::percent_encode(kServiceLabel)};
+    ExternalNameCheck::Target target{
+        namespace_, {}, [this](const Status& cause) { warn_of_forbidden_services(cause); }};
     SliceOptions options = defaults_;
     if (!query.service.empty()) {
       const std::string service = base::to_lower(query.service);
@@ -128,12 +166,12 @@ class KubernetesDriver final : public Driver {
           !is_label_name(names.back()) || parts.back().empty())
         return invalid_argument(base::go_quote(query.service) +
                                 " is not a Kubernetes service: NAME[.NAMESPACE][:PORT]");
-      slices.selector += "%3D" + std::string(names.front());
-      if (names.size() == 2) slices.name_space = names.back();
+      target.service = names.front();
+      if (names.size() == 2) target.name_space = names.back();
       if (parts.size() == 2) options = {std::string(parts.back()), true, options.family};
     }
-    return FollowerPtr(std::make_unique<SliceFollower>(host_, client_, std::move(slices), query,
-                                                       std::move(options), reading, std::move(emit)));
+    return FollowerPtr(std::make_unique<SliceFollower>(host_, client_, query, std::move(options),
+                                                       std::move(target), reading, std::move(emit)));
   }
 
   Result<FollowerPtr> follow_keys(const KeyQuery& query, Reading reading,
@@ -157,9 +195,16 @@ class KubernetesDriver final : public Driver {
   }
 
  private:
+  void warn_of_forbidden_services(const Status& cause) {
+    if (std::exchange(has_warned_, true)) return;
+    host_.env.log().write(Level::kWarn, name(),
+                          "cannot tell an absent service from one of type ExternalName: " + cause.message());
+  }
+
   const Host& host_;
   const std::string namespace_;
   const SliceOptions defaults_;
+  bool has_warned_ = false;
   AccessSource access_;
   ApiClient client_;
   LeaseLocks locks_;
