@@ -225,9 +225,9 @@ void AntiEntropy::note_denial(SyncUnit& unit, const Push& push) {
         "Removing a critical service from the catalog, because its token cannot update it. Register it "
         "again with a valid token.",
         {{"service", unit.id}});
-    enqueue(unit);
   }
-  if (!push.whole) return;
+  if (push.has_check_token || unit.withdrawal == SyncUnit::Withdrawal::kDue) enqueue(unit);
+  if (!push.whole || unit.dirty) return;
   // The catalog may have an earlier definition. A caller that takes the new one back does so first.
   constexpr Duration kTimeToRollBack = std::chrono::milliseconds(500);
   later_.run_after(kTimeToRollBack, [this, id = unit.id] {

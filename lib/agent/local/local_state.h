@@ -60,10 +60,11 @@ struct OwnCheck {
   std::uint32_t successes = 0;  ///< in a row
   std::uint32_t failures = 0;
   std::size_t max_output = 0;
-  base::Text last_report;     ///< shown when the TTL runs out
-  std::uint64_t version = 0;  ///< of the last change or push
-  std::uint64_t seen = 0;     ///< the reconciliation that met it in the catalog
-  bool dirty = false;         ///< the catalog has yet to hear of it
+  base::Text last_report;      ///< shown when the TTL runs out
+  std::uint64_t version = 0;   ///< of the last change or push
+  std::uint64_t seen = 0;      ///< the reconciliation that met it in the catalog
+  bool dirty = false;          ///< the catalog has yet to hear of it
+  bool borrows_token = false;  ///< its next push has its service's token
 };
 
 /// What is told to the catalog together, and one telling after another: a service with its checks, or (with
@@ -97,10 +98,11 @@ struct SyncUnit {
 struct Push {
   model::Command command{};
   std::string token{};
-  bool whole = false;       ///< the service, or the node
-  bool node = false;        ///< it brings the node's record up to date as well
-  bool removal = false;     ///< of what is no longer here
-  bool withdrawal = false;  ///< the removal is that of SyncUnit::Withdrawal
+  bool whole = false;            ///< the service, or the node
+  bool node = false;             ///< it brings the node's record up to date as well
+  bool removal = false;          ///< of what is no longer here
+  bool withdrawal = false;       ///< the removal is that of SyncUnit::Withdrawal
+  bool has_check_token = false;  ///< which is not that of the service
   std::vector<std::string> checks{};
 };
 
@@ -280,11 +282,8 @@ class LocalState {
   /// none.
   OwnCheck* next_dirty_check(SyncUnit& unit);
   bool is_critical(const SyncUnit& unit, const std::string& check_id) const;
-  /// Whether the service would be passing if it were registered with its own token alone.
-  bool stays_withdrawn(const SyncUnit& unit) const;
   void drop_dirty_checks(SyncUnit& unit);
-  /// Turns the changes of a withdrawn service into its registration, or drops them.
-  void prepare_return(SyncUnit& unit);
+  void push_with_service_token(SyncUnit& unit, const std::string& check_id);
   Push deregistration(std::string token, std::string service_id, std::string check_id) const;
   model::RegisterCommand node_command() const;
   void reconcile_services(const model::NodeServices& remote, std::uint64_t since);

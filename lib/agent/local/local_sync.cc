@@ -46,6 +46,10 @@ bool same_without_output(const HealthCheck& local, HealthCheck remote) {
   return local.same_content(remote);
 }
 
+std::string_view token_of(const SyncUnit& unit, const OwnCheck& check) {
+  return check.borrows_token ? std::string_view(unit.token) : check.token.view();
+}
+
 }  // namespace
 
 RegisterCommand LocalState::node_command() const {
@@ -88,7 +92,7 @@ OwnCheck* LocalState::next_dirty_check(SyncUnit& unit) {
 void LocalState::gather_checks(SyncUnit& unit) {
   const auto goes_later = [&](const std::string& id) {
     const OwnCheck& check = checks_.find(id)->second;
-    return !check.record || check.token != unit.token;
+    return !check.record || token_of(unit, check) != unit.token;
   };
   auto& ids = unit.dirty_checks;
   std::erase_if(ids, [&](const std::string& id) { return dirty_check(unit, id) == nullptr; });
@@ -113,12 +117,6 @@ bool LocalState::is_critical(const SyncUnit& unit, const std::string& check_id) 
          found->second.record->status == model::kCritical;
 }
 
-bool LocalState::stays_withdrawn(const SyncUnit& unit) const {
-  return unit.withdrawal == Withdrawal::kDone && std::ranges::any_of(unit.checks, [&](const std::string& id) {
-           return is_critical(unit, id) && checks_.find(id)->second.token != unit.token;
-         });
-}
-
 void LocalState::drop_dirty_checks(SyncUnit& unit) {
   for (const std::string& id : std::exchange(unit.dirty_checks, {})) {
     OwnCheck* const check = dirty_check(unit, id);
@@ -128,10 +126,11 @@ void LocalState::drop_dirty_checks(SyncUnit& unit) {
   }
 }
 
-void LocalState::prepare_return(SyncUnit& unit) {
-  if (!unit.dirty && stays_withdrawn(unit)) return drop_dirty_checks(unit);
-  mark_dirty(unit);
-  for (const std::string& id : unit.checks) mark_dirty(unit, id, checks_.find(id)->second);
+void LocalState::push_with_service_token(SyncUnit& unit, const std::string& check_id) {
+  const auto found = checks_.find(check_id);
+  if (found == checks_.end() || found->second.service_id != unit.id) return;
+  found->second.borrows_token = true;
+  mark_dirty(unit, check_id, found->second);
 }
 
 void LocalState::repeat_critical_checks(SyncUnit& unit) {
@@ -144,8 +143,14 @@ void LocalState::repeat_critical_checks(SyncUnit& unit) {
 void LocalState::push_denied(SyncUnit& unit, const Push& push) {
   if (!unit.service || push.removal) return;
   if (unit.withdrawal == Withdrawal::kDone) return drop_dirty_checks(unit);
-  if (!push.whole && std::ranges::any_of(push.checks, [&](const auto& id) { return is_critical(unit, id); }))
-    unit.withdrawal = Withdrawal::kDue;
+  if (push.whole) return;
+  for (const std::string& id : push.checks) {
+    if (push.has_check_token) {
+      push_with_service_token(unit, id);
+    } else if (is_critical(unit, id)) {
+      unit.withdrawal = Withdrawal::kDue;
+    }
+  }
 }
 
 std::optional<Push> LocalState::next_push(SyncUnit& unit) {
@@ -155,12 +160,15 @@ std::optional<Push> LocalState::next_push(SyncUnit& unit) {
     push.withdrawal = true;
     return push;
   }
-  if (unit.withdrawal == Withdrawal::kDone && unit.service && unit.wants_push()) prepare_return(unit);
+  if (unit.withdrawal == Withdrawal::kDone && unit.service && unit.wants_push()) {
+    mark_dirty(unit);
+    for (const std::string& id : unit.checks) push_with_service_token(unit, id);
+  }
   const bool whole_service = unit.dirty && unit.service;
   if (whole_service && unit.dirty_checks.size() > 1) gather_checks(unit);
   OwnCheck* check = next_dirty_check(unit);
   const auto take = [&](Push& push) {
-    check->dirty = false;
+    check->dirty = check->borrows_token = false;
     push.checks.push_back(std::move(unit.dirty_checks.back()));
     unit.dirty_checks.pop_back();
     check = next_dirty_check(unit);
@@ -179,12 +187,14 @@ std::optional<Push> LocalState::next_push(SyncUnit& unit) {
   }
   if (!unit.dirty && check == nullptr) return std::nullopt;
 
-  Push push{.token = unit.dirty ? unit.token : check->token.str(), .whole = std::exchange(unit.dirty, false)};
+  Push push{.token = unit.dirty ? unit.token : std::string(token_of(unit, *check)),
+            .whole = std::exchange(unit.dirty, false)};
+  push.has_check_token = push.token != unit.token;
   const bool of_file = (push.whole ? unit.origin : check->origin) == model::Origin::kConfig;
   RegisterCommand command = node_command();
   push.node = !command.skip_node_update;
   if (whole_service) command.service = *unit.service;
-  while (check != nullptr && check->record && check->token == push.token &&
+  while (check != nullptr && check->record && token_of(unit, *check) == push.token &&
          push.checks.size() < kMaxChecksPerPush) {
     command.checks.push_back(*check->record);
     take(push);
@@ -260,7 +270,7 @@ void LocalState::reconcile_services(const model::NodeServices& remote, std::uint
     }
   }
   for (auto& [id, unit] : units_) {
-    const bool missing = unit.service && unit.seen != reconciliation_ && !stays_withdrawn(unit);
+    const bool missing = unit.service && unit.seen != reconciliation_;
     if (missing && unit.version <= since && !unit.pushing && !unit.dirty) mark_dirty(unit);
   }
 }

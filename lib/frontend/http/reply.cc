@@ -5,6 +5,7 @@
 #include "lib/foundation/deflate/gzip.h"
 #include "lib/frontend/http/rendering.h"
 #include "lib/model/backend.h"
+#include "lib/model/errors.h"
 
 namespace discovery::http {
 
