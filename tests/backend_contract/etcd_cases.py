@@ -198,8 +198,11 @@ def uses_tls_and_passwords(folder):
 
     subprocess.run(etcd.command("user", "passwd", "app", "--interactive=false"), input="new\n", text=True, check=True,
                    capture_output=True, env=environment())
+    key = pathlib.Path(etcd.key)
+    key.rename(f"{key}.away")  # must not hold back the password
     password.write_text("new")
     eventually("a refused login rereads the file", lambda: actor.ask("put", "open/a", "2")["code"] == "ok")
+    pathlib.Path(f"{key}.away").rename(key)
     actor("reload")
 
     actor("add", "web", name="web", port=80, function=1, lease=2000)

@@ -192,7 +192,7 @@ def shares_leases_with_client_go(server, _):
 
 
 def names_an_external_service(server, _):
-    actor = Actor(server.url_of("admin"))
+    actor = Actor(server.url)
     expect("an absent service", addresses(actor("watch", "alias", "alias")), [])
     external = {"metadata": {"name": "alias"}, "spec": {"type": "ExternalName", "externalName": "db.test"}}
     server.apply(SERVICES, external)

@@ -390,11 +390,12 @@ def files_give_no_partial_view_as_live(folder):
     first, second = files.folder / "a.hcl", files.folder / "b.hcl"
     one, two, three = (f'service {{ name = "web" address = "192.0.2.{number}" port = 80 }}\n' for number in (1, 2, 3))
     (files.folder / "agent.hcl").write_text('datacenter = "dc1"')
+    (files.folder / "example.hcl").write_text("# nothing")
     first.write_text(one)
     second.write_text(two)
     expect("valid files", Actor(files.url, views).run_once("find", "web")["live"])
     first.write_text(one + three)
-    for text in "", "# nothing", "services = [", two.replace("name", "nmae"), two.replace("port", "prot"):
+    for text in "", "services = [", two.replace("name", "nmae"), two.replace("port", "prot"):
         second.write_text(text)
         for data_dir, wanted in (None, [ONE, THREE]), (views, [ONE, TWO, THREE]):
             view = Actor(files.url, data_dir).run_once("find", "web")
@@ -408,7 +409,8 @@ def files_give_no_partial_view_as_live(folder):
     first.rename(files.folder / "c.json")
     actor.await_stale("web")
     expect("a file that its new name breaks", addresses(actor.view("web")), [ONE, THREE])
-    Actor(f"file://{files.folder}/agent.hcl").fails("unavailable", "defines no services", "find", "web")
+    for name in "agent", "example":
+        Actor(f"file://{files.folder}/{name}.hcl").fails("unavailable", "defines no services", "find", "web")
 
 
 def files_keep_saved_views_while_invalid(folder):
@@ -416,7 +418,7 @@ def files_keep_saved_views_while_invalid(folder):
     web = files.folder / "web.hcl"
     web.write_text('service { name = "web" address = "192.0.2.1" port = 80 }')
     Actor(files.url, f"{folder}/views").run_once("find", "web")
-    for text in "", "# nothing", "service {", 'name = "web"', 'service { name = "web" prot = 80 }':
+    for text in "", "service {", 'name = "web"', 'service { name = "web" prot = 80 }':
         web.write_text(text)
         view = Actor(files.url, f"{folder}/views").run_once("watch", "web", "web")
         expect(f"a start with {text!r}", (view["live"], addresses(view)), (False, [ONE]))

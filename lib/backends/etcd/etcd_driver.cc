@@ -53,33 +53,35 @@ Result<bool> wants_tls(const BackendUrl& url, const AgentOptions& options) {
   return *flag;
 }
 
-Result<Credentials> read_credentials(env::Env& env, const BackendUrl& url, const AgentOptions& options,
-                                     bool use_tls) {
-  Credentials credentials{.user = url.user, .password = url.password};
+Result<std::string> read_password(env::Env& env, const BackendUrl& url, const AgentOptions& options) {
+  std::string found = url.password;
   if (const std::string path = url.parameter("password_file"); !path.empty()) {
     if (url.user.empty() || !url.password.empty())
       return invalid_argument("password_file needs a user without a password: etcd://USER@HOST:PORT/PREFIX");
     const Result<std::string> password =
         base::decode_token_file(path, env.files().read(path, std::size_t{64} << 10));
     if (!password.ok()) return invalid_argument("password_file: " + password.status().message());
-    credentials.password = *password;
+    found = *password;
   } else if (takes_password_from_token(url)) {
     const Result<std::string> token = api::read_token(options);
     if (!token.ok()) return token.status();
-    credentials.password = *token;
+    found = *token;
   }
-  if (!url.user.empty() && credentials.password.empty())
+  if (!url.user.empty() && found.empty())
     return invalid_argument(
         "the user needs a password: in the URL, in password_file or in AgentOptions::token");
-  if (!use_tls) return credentials;
+  return found;
+}
 
+/// Leaves `credentials` unchanged if it fails.
+Status load_tls(const BackendUrl& url, const AgentOptions& options, Credentials& credentials) {
   const TlsOptions tls = tls_options_of(url, options.tls);
   const Result<tls::Context::Options> settings = api::to_context_options(tls);
   const auto context = settings.ok() ? tls::Context::create(*settings) : settings.status();
   if (!context.ok()) return in_context("TLS", context.status());
   credentials.tls = *context;
   credentials.server_name = tls.server_name;
-  return credentials;
+  return {};
 }
 
 /// Changes with each edit of a credential file. Pipes are left out, because they can be read only once.
@@ -149,9 +151,12 @@ class EtcdDriver final : public Driver {
   bool uses_tls() const override { return uses_tls_; }
   Status load_credentials(const AgentOptions& options) override {
     std::string versions = credential_versions(url_, options);
-    Result<Credentials> credentials = read_credentials(host_.env, url_, options, uses_tls_);
-    if (!credentials.ok()) return credentials.status();
-    cluster_.credentials = *std::move(credentials);
+    const Result<std::string> password = read_password(host_.env, url_, options);
+    if (!password.ok()) return password.status();
+    if (Status status = uses_tls_ ? load_tls(url_, options, cluster_.credentials) : Status(); !status.ok())
+      return status;
+    cluster_.credentials.user = url_.user;
+    cluster_.credentials.password = *password;
     cluster_.loaded_versions = std::move(versions);
     load_failures_.note_success();
     return {};
@@ -198,10 +203,19 @@ class EtcdDriver final : public Driver {
 
  private:
   void refresh_credentials() {
-    if (credential_versions(url_, host_.options) == cluster_.loaded_versions) return;
-    if (const Status status = load_credentials(host_.options);
-        !status.ok() && load_failures_.note_failure(status))
+    const std::string versions = credential_versions(url_, host_.options);
+    if (versions == cluster_.loaded_versions) return;
+    const Status status = load_credentials(host_.options);
+    if (status.ok()) return;
+    if (load_failures_.note_failure(status))
       host_.env.log().write(Level::kWarn, name(), "keeping the previous credentials: " + status.message());
+    if (std::exchange(partly_loaded_, versions) == versions) return;
+    // An invalid file must not hold back the others.
+    if (const auto password = read_password(host_.env, url_, host_.options); password.ok()) {
+      cluster_.credentials.password = *password;
+    } else if (uses_tls_) {
+      (void)load_tls(url_, host_.options, cluster_.credentials);
+    }
   }
 
   const Host& host_;
@@ -210,6 +224,7 @@ class EtcdDriver final : public Driver {
   const std::string prefix_;  // of keys and locks
   const std::string root_;    // of services
   base::RetryState load_failures_;
+  std::string partly_loaded_;  // the versions of files of which one is invalid
   Cluster cluster_;
   Client client_;        // for the program's keys, lookups and watches
   Client lease_client_;  // for sessions, locks and registrations, which must not wait behind those

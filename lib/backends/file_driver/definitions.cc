@@ -205,9 +205,7 @@ Result<std::vector<Definition>> read_definitions(const std::string& path, std::s
       instance.node = HostPort{instance.address, instance.port}.to_string();
     });
   }
-  const bool is_blank = std::ranges::all_of(*root->as_object(),
-                                            [](const hcl::Member& member) { return member.value.is_null(); });
-  if (!has_list && (needs_services || is_blank))
+  if (!has_list && needs_services)
     return in_context(
         path,
         invalid_argument("it defines no services; if that is intended, write an empty \"services\" list"));

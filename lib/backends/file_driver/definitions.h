@@ -19,8 +19,8 @@ struct Definition {
 
 /// Reads the `service` and `services` keys, and skips an agent's other settings. `path` is for messages, and
 /// selects JSON if it ends in ".json". `bytes` may be in any encoding that editors write. Instances without
-/// an address get `default_address`. kInvalidArgument if the file as a whole cannot be read, if it has no
-/// setting, or if it `needs_services` and has neither key. Pure.
+/// an address get `default_address`. kInvalidArgument if the file as a whole cannot be read, or
+/// if it `needs_services` and has neither key. Pure.
 Result<std::vector<Definition>> read_definitions(const std::string& path, std::string_view bytes,
                                                  const std::string& default_address,
                                                  bool needs_services = false);

@@ -8,6 +8,9 @@ rules:
   - apiGroups: [discovery.k8s.io] # services
     resources: [endpointslices]
     verbs: [list, watch]
+  - apiGroups: [""] # recognizing services of type ExternalName
+    resources: [services]
+    verbs: [list, watch]
   - apiGroups: [""] # keys
     resources: [configmaps]
     verbs: [list, watch]
