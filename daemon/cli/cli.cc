@@ -4,6 +4,7 @@
 #include <array>
 #include <new>
 #include <optional>
+#include <system_error>
 
 #include "daemon/agent/flags.h"
 #include "daemon/cli/acl_templates.h"
@@ -307,6 +308,8 @@ int run_command(Command& command, bool help, std::span<const std::string> args, 
     return command.run(context, *positional);
   } catch (const std::bad_alloc&) {
     return fail(context, "Error: out of memory: the input is too large for this process's memory limit");
+  } catch (const std::system_error& error) {
+    return fail(context, std::string("Error: ") + error.what());
   }
 }
 

@@ -1,8 +1,10 @@
 // Certificates for agents, and all that a secured cluster needs.
 
+#include <algorithm>
 #include <array>
 #include <chrono>
 #include <filesystem>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -47,6 +49,8 @@ Result<KeyPair> certify(const KeyPair& authority, std::vector<std::string> hosts
   const auto issuer = tls::load_issuer(authority);
   if (!issuer.ok()) return issuer.status();
   hosts.insert(hosts.end(), {"localhost", "127.0.0.1"});
+  std::set<std::string> seen;
+  std::erase_if(hosts, [&](const std::string& host) { return !seen.insert(host).second; });
   const auto request = tls::make_signing_request("dns:" + hosts.front(), hosts);
   if (!request.ok()) return request.status();
   const auto certificate =
@@ -79,10 +83,37 @@ Status save_pair(Context& context, const std::string& stem, const Result<KeyPair
   return status.ok() ? save_new(context, stem + "-key.pem", pair->private_key) : status;
 }
 
+/// The DNS names and addresses in a certificate file; none if there is no such certificate.
+std::vector<std::string> names_in_file(const std::string& path) {
+  const Result<std::string> pem = base::decode_pem_file(read_bytes(path));
+  const Result<tls::CertificateFacts> facts = pem.ok() ? tls::inspect_certificate(*pem) : pem.status();
+  if (!facts.ok()) return {};
+  std::vector<std::string> names(facts->hosts.begin() + 1, facts->hosts.end());
+  names.insert(names.end(), facts->addresses.begin(), facts->addresses.end());
+  return names;
+}
+
+/// Copies the files of a pair into a subdirectory, which -config-dir does not read.
+Status keep_previous(Context& context, const std::string& stem) {
+  const std::string folder = stem + "-previous";
+  std::string copy;
+  for (int number = 1; copy.empty() || is_taken(copy + ".pem") || is_taken(copy + "-key.pem"); ++number)
+    copy = folder + "/" + std::to_string(number);
+  for (const char* suffix : {".pem", "-key.pem"}) {
+    if (!is_taken(stem + suffix)) continue;
+    const Result<std::string> bytes = read_bytes(stem + suffix);
+    Status status = bytes.ok() ? env::PosixFiles().make_directory(folder) : bytes.status();
+    if (status.ok()) status = save_new(context, copy + suffix, *bytes);
+    if (!status.ok()) return status;
+  }
+  return {};
+}
+
 /// Replaces the files of a pair. An agent refuses to reload while only one of them is new.
 Status replace_pair(Context& context, const std::string& stem, const Result<KeyPair>& pair) {
   if (!pair.ok()) return pair.status();
-  Status status = env::PosixFiles().replace(stem + "-key.pem", pair->private_key);
+  Status status = keep_previous(context, stem);
+  if (status.ok()) status = env::PosixFiles().replace(stem + "-key.pem", pair->private_key);
   if (status.ok()) status = env::PosixFiles().replace(stem + ".pem", pair->certificate);
   if (status.ok()) context.out << "==> Saved " << stem << ".pem\n==> Saved " << stem << "-key.pem\n";
   return status;
@@ -147,7 +178,10 @@ class TlsCertCreate final : public Command {
     flags.add({"domain", "name", "The cluster's DNS domain. Default: consul."}, domain_);
     flags.add({"key", "path", "CA key. Default: DOMAIN-agent-ca-key.pem."}, key_);
     flags.add({"node", "name", "With -server, add the name NODE.server.DC.DOMAIN."}, node_);
-    flags.add({"output", "stem", "Write STEM.pem and STEM-key.pem, replacing existing files."}, output_);
+    flags.add({"output", "stem",
+               "Write or renew STEM.pem and STEM-key.pem. A renewal keeps the names, and saves the old files "
+               "in STEM-previous."},
+              output_);
     flags.add({"server", "", "Create a server certificate."}, server_);
   }
   int run(Context& context, const std::vector<std::string>& args) override {
@@ -155,6 +189,8 @@ class TlsCertCreate final : public Command {
     if (int{server_} + int{client_} + int{cli_} != 1)
       return fail(context, "Please provide either -server, -client, or -cli");
     if (!node_.empty() && !server_) return fail(context, "-node requires -server");
+    has_domain_ = !domain_.empty();
+    if (!has_domain_) domain_ = "consul";
     const Result<std::string> ca =
         base::decode_pem_file(read_bytes(ca_.empty() ? domain_ + "-agent-ca.pem" : ca_));
     if (!ca.ok()) return fail(context, "Error reading CA: ", ca.status());
@@ -162,7 +198,7 @@ class TlsCertCreate final : public Command {
         base::decode_pem_file(read_bytes(key_.empty() ? domain_ + "-agent-ca-key.pem" : key_));
     if (!key.ok()) return fail(context, "Error reading CA key: ", key.status());
     const std::string role = server_ ? "server" : client_ ? "client" : "cli";
-    hosts_.insert(hosts_.begin(), role + "." + datacenter_ + "." + domain_);
+    add_names(role);
     if (!node_.empty()) hosts_.push_back(node_ + "." + hosts_.front());
     if (!output_.empty()) {
       const auto holds = [this](const char* suffix, const std::string& pem) {
@@ -180,7 +216,22 @@ class TlsCertCreate final : public Command {
   }
 
  private:
-  std::string ca_, key_, node_, output_, datacenter_ = "dc1", domain_ = "consul";
+  /// A certificate that is replaced passes on its names, unless the flags ask for another role, datacenter or
+  /// domain.
+  void add_names(const std::string& role) {
+    const std::vector<std::string> old =
+        output_.empty() ? std::vector<std::string>() : names_in_file(output_ + ".pem");
+    const auto kept = std::ranges::find_if(old, [&](const std::string& name) {
+      return name.starts_with(role + "." + (datacenter_.empty() ? "" : datacenter_ + ".")) &&
+             (!has_domain_ || name.ends_with("." + domain_));
+    });
+    if (datacenter_.empty()) datacenter_ = "dc1";
+    hosts_.insert(hosts_.begin(), kept != old.end() ? *kept : role + "." + datacenter_ + "." + domain_);
+    if (kept != old.end()) hosts_.insert(hosts_.end(), old.begin(), old.end());
+  }
+
+  std::string ca_, key_, node_, output_, datacenter_, domain_;
+  bool has_domain_ = false;
   std::vector<std::string> hosts_;
   int days_ = kCertificateDays;
   bool server_ = false, client_ = false, cli_ = false;
@@ -207,6 +258,7 @@ class Secure final : public Command {
       return fail_with_help(context, *this, "Must specify a directory and the address of each server");
     if (!agent::is_valid_datacenter(datacenter_))
       return fail(context, "-dc takes lower-case letters, digits, '-' and '_'");
+    gossip_key_ = new_gossip_key();
     servers_.assign(args.begin() + 1, args.end());
     for (const std::string& server : servers_)
       if (agent::ip_version(server) == 0)
@@ -273,7 +325,7 @@ class Secure final : public Command {
 
   std::string datacenter_ = "dc1";
   std::vector<std::string> servers_;
-  const std::string gossip_key_ = new_gossip_key();
+  std::string gossip_key_;
 };
 
 }  // namespace

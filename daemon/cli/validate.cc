@@ -9,6 +9,7 @@
 #include "lib/agent/diagnosis/problem.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/model/config/envoy_checks.h"
+#include "lib/node/agent_tls.h"
 #include "lib/node/certificates.h"
 #include "lib/node/definitions.h"
 #include "lib/node/watch_plan.h"
@@ -53,7 +54,7 @@ class Validate final : public Command {
            "\n"
            "  Checks configuration files without starting an agent: syntax, keys, values, and the\n"
            "  definitions of services and checks. It warns of certificates that expire soon, and\n"
-           "  fails if one has expired.\n";
+           "  fails if one has expired, or if other servers would refuse a server's.\n";
   }
 
   void declare(FlagSet& flags) override {
@@ -84,7 +85,11 @@ class Validate final : public Command {
     }
     const Result<std::vector<std::string>> expiring = check_expiry(loaded->config);
     if (!expiring.ok()) return fail(context, "Config validation failed: ", expiring.status());
+    // Servers may trust another CA for their clients than the clients do.
+    const Status trial = node::try_rpc_certificate(loaded->config);
+    if (!trial.ok() && loaded->config.server) return fail(context, "Config validation failed: ", trial);
     if (quiet_) return kExitSuccess;
+    if (!trial.ok()) warn(context, trial.message());
     for (const std::string& warning : *expiring) warn(context, warning);
     for (const std::string& warning : loaded->warnings) context.err << warning << '\n';
     warn_of_proxy_settings(loaded->config, *definitions, context.err);

@@ -380,6 +380,7 @@ class WholeAgent final : public AgentStack {
     if (!zone.ok()) return zone.status();
     Result<Inputs> inputs = read_inputs(fresh, tls_);
     if (!inputs.ok()) return inputs.status();
+    if (Status status = tls_.check_replacement(inputs->tls); !status.ok()) return status;
 
     config_ = std::move(fresh);
     tls_.use(std::move(inputs->tls));

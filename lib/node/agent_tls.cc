@@ -1,13 +1,18 @@
 #include "lib/node/agent_tls.h"
 
+#include <unistd.h>
+
 #include <algorithm>
+#include <filesystem>
 #include <set>
 #include <string>
+#include <system_error>
 #include <utility>
 #include <vector>
 
 #include "lib/foundation/base/strings.h"
 #include "lib/model/mesh/spiffe.h"
+#include "lib/net/tls/trial.h"
 #include "lib/node/certificates.h"
 #include "lib/node/settings.h"
 
@@ -95,6 +100,32 @@ bool accepts_peers(const agent::Config& config) {
          config.ports.grpc_tls != agent::kPortOff;
 }
 
+Status try_rpc_certificate(const agent::Config& config) {
+  agent::TlsStanza rpc = config.tls.complete(config.tls.internal_rpc);
+  const bool is_issued = config.auto_encrypt.tls || config.auto_config.enabled;
+  if (is_issued || !has_certificate(rpc) || !has_ca(rpc) || !(*rpc.verify_outgoing || *rpc.verify_incoming))
+    return {};
+  for (const std::string* path : {&rpc.ca_file, &rpc.ca_path, &rpc.cert_file, &rpc.key_file}) {
+    if (std::error_code ignored;
+        !path->empty() && (::access(path->c_str(), R_OK) != 0 || std::filesystem::is_other(*path, ignored)))
+      return {};
+  }
+  if (!config.server) rpc.verify_incoming = true;  // the servers' setting is not known
+  const std::string name = config.server && *rpc.verify_server_hostname
+                               ? "server." + config.datacenter + "." +
+                                     config.domain.substr(0, config.domain.find_last_not_of('.') + 1)
+                               : "";
+  std::shared_ptr<const tls::Context> client, server;
+  Status status =
+      load_context(rpc, config.server ? TlsRole::kClient : TlsRole::kUnverifiedClient, {}, client);
+  if (status.ok()) status = load_context(rpc, TlsRole::kRpcServer, {}, server);
+  if (status.ok()) status = tls::try_handshake(*client, *server, name);
+  if (status.ok()) return status;
+  return invalid_argument("agents with this CA would refuse the certificate" +
+                          (rpc.cert_file.empty() ? "" : " " + rpc.cert_file) +
+                          (name.empty() ? "" : " for " + name) + ": " + status.message());
+}
+
 Result<AgentTls::Setup> AgentTls::load(const agent::Config& config) const {
   const agent::TlsStanza https = config.tls.complete(config.tls.https);
   const agent::TlsStanza rpc = config.tls.complete(config.tls.internal_rpc);
@@ -139,6 +170,7 @@ Result<AgentTls::Setup> AgentTls::load(const agent::Config& config) const {
   if (status.ok() && config.enable_agent_tls_for_checks)
     status = load_for_checks(config, config.server_name, setup.checks);
   if (!status.ok()) return status;
+  setup.trial = try_rpc_certificate(config);
   setup.certificates = configured_certificates(config);
   if (auto issued = read_validity(diagnosis::Symptom::kIssuedCertificate, issued_.identity))
     setup.certificates.push_back(*std::move(issued));
@@ -154,7 +186,15 @@ Status AgentTls::load_for_checks(const agent::Config& config, const std::string&
   return load_context(rpc, TlsRole::kUnverifiedClient, issued_, checks.unverified);
 }
 
+/// A failed trial proves nothing where the previous one failed too: the peers may trust other CAs.
+Status AgentTls::check_replacement(const Setup& next) const {
+  if (next.trial.ok() || !setup_.trial.ok()) return {};
+  return invalid_argument(next.trial.message() + "; the previous TLS settings stay in use");
+}
+
 void AgentTls::use(Setup setup) {
+  if (!setup.trial.ok() && setup.trial != setup_.trial)
+    env_.log().write(Level::kWarn, "agent.tls", setup.trial.message());
   setup_ = std::move(setup);
   if (checks_listener_) checks_listener_(setup_.checks);
 }

@@ -24,6 +24,10 @@ namespace discovery::node {
 /// Whether the agent is a server that cluster peers can dial.
 bool accepts_peers(const agent::Config& config);
 
+/// Fails if an agent with the same CA and settings would refuse this configuration's certificate for RPC.
+/// Skips files that are not readable, and pipes. Blocks: reads the files. Threads: any.
+Status try_rpc_certificate(const agent::Config& config);
+
 /// An agent's TLS: for HTTPS and gRPC, and at both ends of the servers' port
 /// (https://developer.hashicorp.com/consul/docs/agent/config/config-files#tls). Who is refused is logged.
 ///
@@ -46,6 +50,7 @@ class AgentTls final : public rpc::Port::Guard {
     bool awaits_certificate = false, grpc_awaits_certificate = false;
     std::string datacenter, domain;
     ForChecks checks;
+    Status trial;                                          ///< of try_rpc_certificate()
     Duration https_handshake_timeout = kHandshakeTimeout;  ///< zero or less: none
     std::vector<diagnosis::Certificate> certificates;      ///< as they were when the contexts were made
   };
@@ -60,6 +65,8 @@ class AgentTls final : public rpc::Port::Guard {
 
   /// Reads certificates and keys. Errors: as tls::Context::create().
   Result<Setup> load(const agent::Config& config) const;
+  /// Fails if `next` would replace a certificate that passed its trial by one that does not.
+  Status check_replacement(const Setup& next) const;
   /// The same, and use(), with what has been issued; after a failure all is as it was.
   Status take(const agent::Config& config, Issued issued);
   /// Presents `identity` (PEM: chain and key) to gRPC clients that ask for `name`. Fails as load().

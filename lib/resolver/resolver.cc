@@ -1,10 +1,12 @@
 #include <algorithm>
 #include <array>
 #include <atomic>
+#include <chrono>
 #include <condition_variable>
 #include <functional>
 #include <map>
 #include <mutex>
+#include <system_error>
 #include <vector>
 
 #include <discovery/resolver.h>
@@ -56,8 +58,10 @@ Status used_after_fork() {
   return {Code::kCancelled, "the resolver cannot be used after fork(): it belongs to the parent process"};
 }
 
-std::uint64_t seed_of(const ResolverOptions& options) {
+std::uint64_t seed_of(const ResolverOptions& options) try {
   return options.seed != 0 ? options.seed : env::SystemRandom().next();
+} catch (const std::system_error&) {  // it only has to differ between processes
+  return static_cast<std::uint64_t>(std::chrono::steady_clock::now().time_since_epoch().count());
 }
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <cstring>
 #include <string>
+#include <system_error>
 #include <utility>
 
 #include "lib/foundation/base/uuid.h"
@@ -40,10 +41,11 @@ std::uint64_t SystemRandom::next() {
     auto* at = reinterpret_cast<unsigned char*>(batch_.data());
     std::size_t missing = sizeof batch_;
     while (missing > 0) {
-      // Flags 0 and sizes over 256 bytes: may be short or interrupted, fails otherwise on no supported
-      // kernel.
+      // Sizes over 256 bytes may be short or interrupted.
       const ssize_t got = ::getrandom(at, missing, 0);
-      if (got < 0 && errno != EINTR) break;
+      if (got < 0 && errno != EINTR)
+        throw std::system_error(errno, std::generic_category(),
+                                "failed to get random numbers from the system");
       if (got > 0) {
         at += got;
         missing -= static_cast<std::size_t>(got);

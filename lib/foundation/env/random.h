@@ -22,7 +22,7 @@ class SeededRandom final : public Random {
 
 /// Numbers that nobody can predict: the kernel's (getrandom(2)), drawn in batches. A number is forgotten once
 /// it was given out. Threads: one at a time. Blocks: only before the kernel's pool is first filled, early at
-/// boot.
+/// boot. Throws std::system_error if the kernel refuses, as under a seccomp profile.
 class SystemRandom final : public Random {
  public:
   std::uint64_t next() override;

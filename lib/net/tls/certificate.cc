@@ -1,5 +1,7 @@
 #include "lib/net/tls/certificate.h"
 
+#include <arpa/inet.h>
+
 #include <array>
 #include <cstddef>
 #include <ctime>
@@ -390,6 +392,17 @@ Result<CertificateFacts> inspect_certificate(const std::string& certificate) {
   facts.authority = api.X509_check_ca(it) > 0;
   facts.uris = uris_of(api, it);
   facts.hosts = hosts_of(api, it);
+  const Handle<GENERAL_NAMES> names(
+      static_cast<GENERAL_NAMES*>(api.X509_get_ext_d2i(it, NID_subject_alt_name, nullptr, nullptr)),
+      api.GENERAL_NAMES_free);
+  for (const std::string& bytes : names_in(api, names.get(), GEN_IPADD)) {
+    const int family = bytes.size() == sizeof(in_addr)    ? AF_INET
+                       : bytes.size() == sizeof(in6_addr) ? AF_INET6
+                                                          : AF_UNSPEC;
+    if (std::array<char, INET6_ADDRSTRLEN> text{};
+        ::inet_ntop(family, bytes.data(), text.data(), text.size()) != nullptr)
+      facts.addresses.emplace_back(text.data());
+  }
   api.ERR_clear_error();
   return facts;
 }

@@ -34,7 +34,8 @@ struct CertificateFacts {
   std::int64_t key_bits = 0;
   bool authority = false;  ///< whether it may sign others
   std::vector<std::string> uris;
-  std::vector<std::string> hosts{};  ///< the common name, which may be empty, and the DNS names
+  std::vector<std::string> hosts{};      ///< the common name, which may be empty, and the DNS names
+  std::vector<std::string> addresses{};  ///< IP addresses, as text
 };
 
 /// Reads the first certificate of a text. kInvalidArgument: there is none.

@@ -17,6 +17,7 @@
 #include "lib/net/tls/client_sessions.h"
 #include "lib/net/tls/credentials.h"
 #include "lib/net/tls/openssl.h"
+#include "lib/net/tls/trial.h"
 #include "lib/net/tls/wire_buffers.h"
 
 namespace discovery::tls {
@@ -168,6 +169,20 @@ class LoadedContext final : public Context {
   mutable Status failure_;
 };
 
+/// Nothing if more input is needed.
+std::optional<Status> advance_handshake(const OpenSsl& api, SSL& ssl) {
+  api.ERR_clear_error();
+  const int result = api.SSL_do_handshake(&ssl);
+  if (result == 1) return Status();
+  if (api.SSL_get_error(&ssl, result) == SSL_ERROR_WANT_READ) return std::nullopt;
+  const long verified = api.SSL_get_verify_result(&ssl);
+  if (verified == X509_V_OK) return api.connection_failure();
+  std::string why =
+      std::string("tls: failed to verify certificate: x509: ") + api.X509_verify_cert_error_string(verified);
+  api.ERR_clear_error();
+  return base::failure(Code::kUnavailable, base::Reason::kPeerCertificate, std::move(why));
+}
+
 /// TLS above a stream: OpenSSL reads and writes memory, which is carried to and from the stream below.
 class TlsStream final : public env::Stream, public std::enable_shared_from_this<TlsStream> {
  public:
@@ -306,16 +321,8 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
 
   /// One step of the handshake; nothing: more has to come. Threads: any, while nothing else touches `ssl_`.
   std::optional<Status> step() {
-    api_.ERR_clear_error();
-    const int result = api_.SSL_do_handshake(ssl_.get());
-    if (result == 1) return accept_session();
-    if (api_.SSL_get_error(ssl_.get(), result) == SSL_ERROR_WANT_READ) return std::nullopt;
-    const long verified = api_.SSL_get_verify_result(ssl_.get());
-    if (verified == X509_V_OK) return api_.connection_failure();
-    std::string why = std::string("tls: failed to verify certificate: x509: ") +
-                      api_.X509_verify_cert_error_string(verified);
-    api_.ERR_clear_error();
-    return base::failure(Code::kUnavailable, base::Reason::kPeerCertificate, std::move(why));
+    const std::optional<Status> result = advance_handshake(api_, *ssl_);
+    return result && result->ok() ? accept_session() : result;
   }
 
   Status accept_session() {
@@ -599,6 +606,31 @@ std::unique_ptr<Handshake> accept(env::Env& env, std::unique_ptr<env::Stream> st
   return std::make_unique<Shaking>(env, std::move(stream),
                                    std::static_pointer_cast<const LoadedContext>(context), std::nullopt,
                                    timeout, std::move(done));
+}
+
+Status try_handshake(const Context& client, const Context& server, const std::string& host_name) {
+  const std::array contexts{static_cast<const LoadedContext*>(&client),
+                            static_cast<const LoadedContext*>(&server)};
+  for (const LoadedContext* context : contexts) {
+    if (Status status = context->prepare(); !status.ok()) return status;
+  }
+  const OpenSsl& api = *contexts[0]->api();
+  std::array<WireBuffers, 2> wires;
+  const std::array ends{contexts[0]->make(), contexts[1]->make()};
+  if (!ends[0] || !ends[1]) return {Code::kResourceExhausted, "cannot set up TLS: " + api.last_error()};
+  for (std::size_t end = 0; end < 2; ++end) attach_buffers(api, *ends[end], wires[end]);
+  api.SSL_set_connect_state(ends[0].get());
+  api.SSL_set_hostflags(ends[0].get(), kHostFlags);
+  if (!host_name.empty()) api.SSL_set1_host(ends[0].get(), without_final_dot(host_name).c_str());
+  api.SSL_set_accept_state(ends[1].get());
+  std::string flight;
+  for (std::size_t end = 0;; end = 1 - end) {
+    wires[end].input = flight;
+    const std::optional<Status> result = advance_handshake(api, *ends[end]);
+    if (result && (!result->ok() || end == 1)) return *result;  // the server verifies last
+    flight = std::exchange(wires[end].output, {});
+    if (flight.empty()) return {Code::kInternal, "the TLS handshake has stalled"};
+  }
 }
 
 bool peer_is(const env::Stream& stream, const std::string& name) {

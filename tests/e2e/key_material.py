@@ -1,0 +1,72 @@
+#!/usr/bin/env python3
+"""Keys and certificates that cannot work are refused when they are made or loaded. Needs root."""
+
+import os
+import shutil
+import ssl
+import subprocess
+from pathlib import Path
+
+from harness.agent import DAEMON
+from harness.check import expect
+from harness.cluster import run, wait_for
+from harness.process import Process, environment
+
+SERVER = "127.0.0.11"
+NO_RANDOM = "#include <errno.h>\nlong getrandom() { errno = ENOSYS; return -1; }"
+
+
+def cli(*arguments, **variables):
+    done = subprocess.run([DAEMON, *arguments], capture_output=True, text=True, timeout=60, env=environment(**variables))
+    return done.returncode, done.stdout + done.stderr
+
+
+def issue(folder, *flags, authority="c"):
+    status, text = cli("tls", "cert", "create", f"-ca={authority}/ca.pem", f"-key={authority}/ca-key.pem",
+                       f"-output={folder}/agent", *flags)
+    expect("a certificate", status == 0, seen=text)
+
+
+def names(folder):
+    return subprocess.check_output(["openssl", "x509", "-noout", "-ext", "subjectAltName", "-in", f"{folder}/agent.pem"])
+
+
+def renew(folder, role, address, mistakes):
+    Process(role, [DAEMON, "agent", f"-config-dir={folder}", f"-data-dir={role}", f"-node={role}", f"-bind={address}",
+                   f"-client={address}"], os.path.abspath(f"{role}.log"))
+    reload = ("reload", f"-http-addr={address}:8500", f"-token-file={folder}/recovery.token")
+    wait_for("the agent", lambda: cli(*reload)[0] == 0)
+    served, first_names = ssl.get_server_certificate((address, 8501)), names(folder)
+    for flags, authority, cause in mistakes:
+        issue(folder, *flags, authority=authority)
+        for _ in range(2):
+            status, text = cli(*reload)
+            expect(f"the reload names {cause!r}", status == 1 and cause in text, seen=text)
+        expect("the working certificate stays", ssl.get_server_certificate((address, 8501)), served)
+        status, text = cli("validate", folder, "data.hcl")
+        expect(f"validate names {cause!r}", cause in text and (status == 1 or role == "client"), seen=text)
+    for suffix in ".pem", "-key.pem":
+        shutil.copy(f"{folder}/agent-previous/1{suffix}", f"{folder}/agent{suffix}")
+    expect("the first pair was kept", cli(*reload)[0], 0)
+    issue(folder, f"-{role}")
+    expect("a renewal keeps the names", names(folder), first_names)
+    expect("the renewal is valid", (cli("validate", folder, "data.hcl")[0], cli(*reload)[0]), (0, 0))
+    expect("it is in use", ssl.get_server_certificate((address, 8501)) != served)
+
+
+def scenario():
+    for folder in "c", "other":
+        expect("secure", cli("secure", "-dc=east", folder, SERVER)[0], 0)
+    Path("data.hcl").write_text('data_dir = "data"\nadvertise_addr = "127.0.0.1"')
+    renew("c/server-1", "server", SERVER, [(["-server", "-days=-1"], "c", "expired"), (["-server"], "other", "issuer"),
+                                           (["-server", "-dc=dc1"], "c", "hostname"), (["-client", "-dc=east"], "c", "hostname")])
+    renew("c/client", "client", "127.0.0.21", [(["-client"], "other", "issuer")])
+
+    subprocess.run(["cc", "-shared", "-fPIC", "-xc", "-o", "no_random.so", "-"], input=NO_RANDOM, text=True, check=True)
+    for command in ["keygen"], ["secure", "weak", SERVER], ["tls", "ca", "create"]:
+        status, text = cli(*command, LD_PRELOAD=os.path.abspath("no_random.so"))
+        expect(f"{command[0]} fails without random numbers", status == 1 and "random" in text, seen=text)
+
+
+if __name__ == "__main__":
+    run(scenario)
