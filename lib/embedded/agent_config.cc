@@ -178,11 +178,7 @@ void use_free_gossip_port(agent::Config& config) {
 Status apply_credentials(const AgentOptions& options, agent::Config& config) {
   const Result<std::string> token = read_token(options);
   if (!token.ok()) return token.status();
-  agent::AclTokensConfig& tokens = config.acl.tokens;
-  // A client that enforces no ACLs itself answers DNS with the program's token.
-  if (!config.server && !config.acl.enabled && tokens.default_token == tokens.program)
-    tokens.default_token = *token;
-  tokens.program = *token;
+  config.acl.tokens.program = *token;
 
   if (options.mode == Mode::kEmbedded || !names_certificates(options.tls)) return {};
   const Result<tls::Context::Options> given = to_context_options(options.tls);

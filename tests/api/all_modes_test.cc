@@ -9,6 +9,7 @@
 #include <discovery/agent.h>
 #include <discovery/lock.h>
 
+#include "lib/embedded/agent_config.h"
 #include "tests/api/secure_cluster.h"
 #include "tests/support/temporary_directory.h"
 
@@ -225,6 +226,21 @@ TEST_CASE("watches, locks and registrations outlive the token that they began wi
   CHECK(test.world.run_until([&] { return watch.latest().value->size() == 1; }));
   CHECK(held.alive());
   test.await(held.release());
+}
+
+TEST_CASE("callers of a client's listeners do not get the program's token", "[modes]") {
+  SecureCluster test;
+  AgentOptions options = test.options(Mode::kClient, test.create_token('1'));
+  options.http_listen = "0.0.0.0:8500";
+  const auto program = test.start(options);
+  test.await_ready(*program);
+  const auto caller = test.start({.mode = Mode::kRemote, .remote_urls = {"http://app:8500"}}, "caller");
+  CHECK(test.status_of(caller->registry().add({.name = "web"})).code() == Code::kPermissionDenied);
+  CHECK(test.status_of(caller->kv().put("app/a", "")).code() == Code::kPermissionDenied);
+
+  agent::Config config;  // DNS queries use its default token
+  REQUIRE(api::apply_credentials(options, config).ok());
+  CHECK(config.acl.tokens.default_token.empty());
 }
 
 TEST_CASE("an invalid credential file holds back no other", "[modes]") {
