@@ -184,11 +184,21 @@ void AntiEntropy::start_push(SyncUnit& unit, Push&& push) {
   unit.pushing = true;
   unit.pushing_whole = push.whole;
   const std::uint64_t number = begin_push();
+  if (!push.withdrawal) return send_push(unit, std::move(push), number);
+  await(own_.query(model::ListNodeChecks{node_name_}),
+        [this, &unit, number, push = std::move(push)](const Result<model::Answer>& answer) mutable {
+          if (const auto* checks = answer.ok() ? std::get_if<model::Checks>(&answer->value()) : nullptr)
+            LocalState::keep_central_maintenance(unit, *checks);
+          send_push(unit, std::move(push), number);
+        });
+}
+
+void AntiEntropy::send_push(SyncUnit& unit, Push push, std::uint64_t number) {
   // The agent registers its node, and removes and updates what it has accepted. It registers no service.
   const auto* const entity = std::get_if<model::RegisterCommand>(&push.command);
   const bool as_agent = push.token.empty() && (entity == nullptr || !entity->service);
   // The registration's token may have been deleted, and the agent's may lack service:write.
-  const bool has_fallback = as_agent ? !unit.id.empty() : push.removal || unit.id.empty();
+  const bool has_fallback = as_agent ? !unit.id.empty() : push.removal;
   auto operation =
       send(has_fallback ? model::Command(push.command) : std::move(push.command), push.token, as_agent);
   await(std::move(operation), [this, &unit, number, as_agent, has_fallback,
@@ -217,23 +227,22 @@ Async<model::Outcome> AntiEntropy::send(model::Command command, const std::strin
 }
 
 void AntiEntropy::note_denial(SyncUnit& unit, const Push& push) {
-  state_.push_denied(unit, push);
+  const bool retries = state_.push_denied(unit, push);
   if (!unit.service || push.removal) return;
   if (unit.withdrawal == SyncUnit::Withdrawal::kDue) {
-    env::log_event(
-        env_.log(), Level::kWarn, "agent",
-        "Removing a critical service from the catalog, because its token cannot update it. Register it "
-        "again with a valid token.",
-        {{"service", unit.id}});
+    env::log_event(env_.log(), Level::kWarn, "agent",
+                   "Removing a critical service from the catalog, which refuses its check. If its token is "
+                   "no longer valid, register it again.",
+                   {{"service", unit.id}});
   }
-  if (push.has_check_token || unit.withdrawal == SyncUnit::Withdrawal::kDue) enqueue(unit);
+  if (retries) enqueue(unit);
   if (!push.whole || unit.dirty) return;
   // The catalog may have an earlier definition. A caller that takes the new one back does so first.
   constexpr Duration kTimeToRollBack = std::chrono::milliseconds(500);
   later_.run_after(kTimeToRollBack, [this, id = unit.id] {
     const auto found = state_.units().find(id);
     if (found == state_.units().end()) return;
-    state_.repeat_critical_checks(found->second);
+    state_.repeat_failed_checks(found->second);
     if (found->second.wants_push()) this->push(found->second);
   });
 }
@@ -311,7 +320,7 @@ void AntiEntropy::settle(SyncUnit& unit, Push& push, const Status& status) {
   const bool denied = is_denied(status);
   if (denied) push.node = false;
   state_.push_done(unit, push, status.ok() || denied);
-  if (status.ok() && push.whole) unit.withdrawal = SyncUnit::Withdrawal::kNone;
+  if (status.ok()) state_.push_applied(unit, push);
   if (denied || is_unknown(status)) note_denial(unit, push);
   record(unit, push, status);
   if (status.ok()) {

@@ -96,6 +96,7 @@ class AntiEntropy {
   bool waits_for_node(const SyncUnit& unit) const { return !node_denied_ && state_.needs_node_first(unit); }
   void start_pushes();
   void start_push(SyncUnit& unit, Push&& push);
+  void send_push(SyncUnit& unit, Push push, std::uint64_t number);
   /// Tries the other of the two tokens, the agent's and the registration's, after `first`.
   void repeat_push(SyncUnit& unit, Push push, bool as_agent, std::uint64_t number, Status first);
   Async<model::Outcome> send(model::Command command, const std::string& token, bool as_agent);

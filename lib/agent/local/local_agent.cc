@@ -293,18 +293,19 @@ Async<Unit> NodeAgent::update_check(std::string id, std::string status, std::str
   });
 }
 
-Result<SyncUnit*> NodeAgent::switch_maintenance(const std::string& id, bool enable,
-                                                const std::string& reason) {
-  Result<SyncUnit*> unit = state_.set_maintenance(id, enable, reason, now());
+Result<SyncUnit*> NodeAgent::switch_maintenance(const std::string& id, bool enable, const std::string& reason,
+                                                const std::string& token) {
+  Result<SyncUnit*> unit = state_.set_maintenance(id, enable, reason, now(), token);
   if (!unit.ok() || enable) return unit;
   for (SyncUnit* other : state_.end_central_maintenance(id)) sync_.push(*other);
   return unit;
 }
 
-Async<Unit> NodeAgent::set_service_maintenance(std::string id, bool enable, std::string reason, Call) {
-  return change([this, id = std::move(id), enable, reason = std::move(reason)]() -> Result<SyncUnit*> {
+Async<Unit> NodeAgent::set_service_maintenance(std::string id, bool enable, std::string reason, Call call) {
+  return change([this, id = std::move(id), enable, reason = std::move(reason),
+                 token = std::move(call.token)]() -> Result<SyncUnit*> {
     if (id.empty()) return invalid_argument("Missing service ID");
-    return switch_maintenance(id, enable, reason);
+    return switch_maintenance(id, enable, reason, token);
   });
 }
 

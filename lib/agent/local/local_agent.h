@@ -220,7 +220,8 @@ class NodeAgent final : public model::LocalAgent {
   /// Registers a complete definition, and keeps it.
   Result<SyncUnit*> register_and_keep(model::ServiceSpec spec, bool owned = false);
   /// Of a service, or (empty ID) the node. Disabling also ends maintenance that was started in the catalog.
-  Result<SyncUnit*> switch_maintenance(const std::string& id, bool enable, const std::string& reason);
+  Result<SyncUnit*> switch_maintenance(const std::string& id, bool enable, const std::string& reason,
+                                       const std::string& token = {});
   void drop_orphans();
   void on_check_added(const model::CheckSpec& spec, std::size_t max_output);
   void on_check_removed(const std::string& id);

@@ -122,7 +122,8 @@ std::vector<model::ServiceHealth> LocalState::health_by_name(std::string_view na
 }
 
 Result<SyncUnit*> LocalState::set_maintenance(std::string_view service_id, bool enable,
-                                              std::string_view reason, Duration now) {
+                                              std::string_view reason, Duration now,
+                                              const std::string& token) {
   const auto found = units_.find(service_id);
   const bool of_node = service_id.empty();
   if (!of_node && (found == units_.end() || !found->second.service)) {
@@ -137,7 +138,7 @@ Result<SyncUnit*> LocalState::set_maintenance(std::string_view service_id, bool 
   spec.name = of_node ? "Node Maintenance Mode" : "Service Maintenance Mode";
   spec.notes = reason.empty() ? default_reason(of_node ? "node" : "service") : std::string(reason);
   spec.service_id = service_id;
-  spec.token = unit.token;
+  spec.token = token.empty() ? unit.token : token;
   add_check(unit, spec, Shape::kMaintenance, now);
   return &unit;
 }

@@ -427,6 +427,8 @@ void LocalState::add_check(SyncUnit& unit, const CheckSpec& spec, Shape shape, D
   }
   if (!known) {
     check.history = {};
+    check.has_result = shape == Shape::kMaintenance;
+    check.in_catalog = false;
     check.successes = check.failures = 0;
     check.history.add(
         {.at = now, .to = health::History::index_of(record.status), .output = record.output.str()});
@@ -473,7 +475,9 @@ void LocalState::rename_checks(SyncUnit& unit) {
 SyncUnit* LocalState::set_state(OwnCheck& check, std::string_view status, std::string_view output,
                                 Duration now, const model::Evidence& evidence) {
   if (options_.discard_output) output = {};
-  if (check.record->status == status && check.record->output == output) return nullptr;
+  // The first failure changes no status, but decides on a withdrawal.
+  const bool urgent = !std::exchange(check.has_result, true) && check.denied;
+  if (check.record->status == status && check.record->output == output && !urgent) return nullptr;
   const bool output_only = check.record->status == status;
   if (!output_only) {
     if (check.kind != model::CheckKind::kTtl) options_.status_changed();
@@ -493,7 +497,7 @@ SyncUnit* LocalState::set_state(OwnCheck& check, std::string_view status, std::s
   check.record = std::make_shared<const HealthCheck>(std::move(record));
   const std::string id = check.record->check_id.str();
   watch_critical(id, check, now);
-  if (output_only && options_.defer_output) {
+  if (output_only && options_.defer_output && !urgent) {
     if (!deferred_.contains(id) && !check.dirty) deferred_.set(id, later(now, options_.output_delay()));
     return nullptr;
   }

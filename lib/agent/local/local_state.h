@@ -64,7 +64,10 @@ struct OwnCheck {
   std::uint64_t version = 0;   ///< of the last change or push
   std::uint64_t seen = 0;      ///< the reconciliation that met it in the catalog
   bool dirty = false;          ///< the catalog has yet to hear of it
-  bool borrows_token = false;  ///< its next push has its service's token
+  bool borrows_token = false;  ///< its next push has its service's token, or for a node the agent's
+  bool in_catalog = false;     ///< the catalog has accepted it at some time
+  bool denied = false;         ///< its last push was
+  bool has_result = false;     ///< its status is not just the initial one
 };
 
 /// What is told to the catalog together, and one telling after another: a service with its checks, or (with
@@ -88,6 +91,7 @@ struct SyncUnit {
   bool pushing = false;                       ///< a push is under way (AntiEntropy's)
   bool pushing_whole = false;                 ///< that push has the service, or the node (AntiEntropy's)
   Withdrawal withdrawal = Withdrawal::kNone;
+  model::CheckPtr central_maintenance;  ///< that the withdrawal has removed from the catalog
   /// The IDs of the services that must appear together with this one (AntiEntropy's).
   std::shared_ptr<const std::vector<std::string>> batch;
 
@@ -187,7 +191,7 @@ class LocalState {
   SyncUnit* deregister_check(std::string_view id);
   /// Takes a service (by its id) or the node (empty) out of service with a critical check, or lets it back.
   Result<SyncUnit*> set_maintenance(std::string_view service_id, bool enable, std::string_view reason,
-                                    Duration now);
+                                    Duration now, const std::string& token = {});
   /// Schedules the removal of central maintenance from the node (empty ID), or from a service and its
   /// sidecars, and returns the units to push. The agent does not track it, so it may not exist.
   std::vector<SyncUnit*> end_central_maintenance(std::string_view service_id);
@@ -239,10 +243,15 @@ class LocalState {
   bool needs_node_first(const SyncUnit& unit) const;
   /// The push is over: the catalog has it, or (not `accepted`) must be told again.
   void push_done(SyncUnit& unit, const Push& push, bool accepted);
-  /// After push_done(): the token of `push` may not make its change.
-  void push_denied(SyncUnit& unit, const Push& push);
-  /// Marks the unit's critical checks for a push, unless it is withdrawn.
-  void repeat_critical_checks(SyncUnit& unit);
+  /// After push_done(): the catalog has applied it.
+  void push_applied(SyncUnit& unit, const Push& push);
+  /// Before a withdrawal: keeps what only the catalog has of the service, of the node's checks.
+  static void keep_central_maintenance(SyncUnit& unit, const model::Checks& remote);
+  /// After push_done(): the token of `push` may not make its change. Returns whether another push should
+  /// follow at once.
+  bool push_denied(SyncUnit& unit, const Push& push);
+  /// Marks the unit's failed checks for a push, unless it is withdrawn.
+  void repeat_failed_checks(SyncUnit& unit);
   /// Frees the unit if nothing is left in it and no push waits or is under way.
   void forget_if_idle(SyncUnit& unit);
   /// The version now; a later one says that something has changed since.
@@ -281,9 +290,10 @@ class LocalState {
   /// The check that the unit's list of dirty ones ends with, past what has become clean; null if there is
   /// none.
   OwnCheck* next_dirty_check(SyncUnit& unit);
-  bool is_critical(const SyncUnit& unit, const std::string& check_id) const;
+  bool has_failed(const SyncUnit& unit, const std::string& check_id) const;
   void drop_dirty_checks(SyncUnit& unit);
-  void push_with_service_token(SyncUnit& unit, const std::string& check_id);
+  /// False if the check may not borrow it, because that would register the check.
+  bool push_with_service_token(SyncUnit& unit, const std::string& check_id);
   Push deregistration(std::string token, std::string service_id, std::string check_id) const;
   model::RegisterCommand node_command() const;
   void reconcile_services(const model::NodeServices& remote, std::uint64_t since);

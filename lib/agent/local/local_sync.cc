@@ -111,10 +111,10 @@ bool LocalState::needs_node_first(const SyncUnit& unit) const {
          });
 }
 
-bool LocalState::is_critical(const SyncUnit& unit, const std::string& check_id) const {
+bool LocalState::has_failed(const SyncUnit& unit, const std::string& check_id) const {
   const auto found = checks_.find(check_id);
   return found != checks_.end() && found->second.service_id == unit.id && found->second.record &&
-         found->second.record->status == model::kCritical;
+         found->second.has_result && found->second.record->status == model::kCritical;
 }
 
 void LocalState::drop_dirty_checks(SyncUnit& unit) {
@@ -126,30 +126,57 @@ void LocalState::drop_dirty_checks(SyncUnit& unit) {
   }
 }
 
-void LocalState::push_with_service_token(SyncUnit& unit, const std::string& check_id) {
+bool LocalState::push_with_service_token(SyncUnit& unit, const std::string& check_id) {
   const auto found = checks_.find(check_id);
-  if (found == checks_.end() || found->second.service_id != unit.id) return;
-  found->second.borrows_token = true;
-  mark_dirty(unit, check_id, found->second);
+  if (found == checks_.end() || found->second.service_id != unit.id) return false;
+  OwnCheck& check = found->second;
+  if (!check.in_catalog && check.kind != model::CheckKind::kMaintenance) return false;
+  check.borrows_token = true;
+  mark_dirty(unit, check_id, check);
+  return true;
 }
 
-void LocalState::repeat_critical_checks(SyncUnit& unit) {
+void LocalState::repeat_failed_checks(SyncUnit& unit) {
   if (unit.withdrawal != Withdrawal::kNone) return;
   for (const std::string& id : unit.checks) {
-    if (is_critical(unit, id)) mark_dirty(unit, id, checks_.find(id)->second);
+    if (has_failed(unit, id)) mark_dirty(unit, id, checks_.find(id)->second);
   }
 }
 
-void LocalState::push_denied(SyncUnit& unit, const Push& push) {
-  if (!unit.service || push.removal) return;
-  if (unit.withdrawal == Withdrawal::kDone) return drop_dirty_checks(unit);
-  if (push.whole) return;
+void LocalState::push_applied(SyncUnit& unit, const Push& push) {
+  if (push.whole) {
+    unit.withdrawal = Withdrawal::kNone;
+    unit.central_maintenance = nullptr;
+  }
   for (const std::string& id : push.checks) {
+    const auto found = checks_.find(id);
+    if (found == checks_.end()) continue;
+    found->second.in_catalog = !push.removal;
+    found->second.denied = false;
+  }
+}
+
+bool LocalState::push_denied(SyncUnit& unit, const Push& push) {
+  if (push.removal) return false;
+  if (unit.withdrawal == Withdrawal::kDone) {
+    drop_dirty_checks(unit);
+    return false;
+  }
+  bool borrows = false;
+  for (const std::string& id : push.checks) {
+    if (const auto found = checks_.find(id); found != checks_.end()) found->second.denied = true;
     if (push.has_check_token) {
-      push_with_service_token(unit, id);
-    } else if (is_critical(unit, id)) {
+      borrows |= push_with_service_token(unit, id);
+    } else if (unit.service && !push.whole && has_failed(unit, id)) {
       unit.withdrawal = Withdrawal::kDue;
     }
+  }
+  return borrows || unit.withdrawal == Withdrawal::kDue;
+}
+
+void LocalState::keep_central_maintenance(SyncUnit& unit, const model::Checks& remote) {
+  for (const model::CheckPtr& check : remote) {
+    if (check->service_id == unit.id && is_central_maintenance(*check)) unit.central_maintenance = check;
   }
 }
 
@@ -162,9 +189,20 @@ std::optional<Push> LocalState::next_push(SyncUnit& unit) {
   }
   if (unit.withdrawal == Withdrawal::kDone && unit.service && unit.wants_push()) {
     mark_dirty(unit);
-    for (const std::string& id : unit.checks) push_with_service_token(unit, id);
+    for (const std::string& id : unit.checks) {
+      mark_dirty(unit, id, checks_.find(id)->second);
+      push_with_service_token(unit, id);
+    }
+    // The agent's own maintenance check, or its removal, has the same ID.
+    if (unit.central_maintenance && unit.checks.contains(unit.central_maintenance->check_id.view()))
+      unit.central_maintenance = nullptr;
   }
   const bool whole_service = unit.dirty && unit.service;
+  for (std::size_t i = 0; whole_service && i < unit.dirty_checks.size(); ++i) {
+    OwnCheck* const each = dirty_check(unit, unit.dirty_checks[i]);
+    if (each != nullptr && each->kind == model::CheckKind::kMaintenance)
+      each->borrows_token = true;  // they appear together
+  }
   if (whole_service && unit.dirty_checks.size() > 1) gather_checks(unit);
   OwnCheck* check = next_dirty_check(unit);
   const auto take = [&](Push& push) {
@@ -190,10 +228,12 @@ std::optional<Push> LocalState::next_push(SyncUnit& unit) {
   Push push{.token = unit.dirty ? unit.token : std::string(token_of(unit, *check)),
             .whole = std::exchange(unit.dirty, false)};
   push.has_check_token = push.token != unit.token;
-  const bool of_file = (push.whole ? unit.origin : check->origin) == model::Origin::kConfig;
+  const bool as_agent = unit.id.empty() && !push.whole && check->borrows_token;
+  const bool of_file = !as_agent && (push.whole ? unit.origin : check->origin) == model::Origin::kConfig;
   RegisterCommand command = node_command();
   push.node = !command.skip_node_update;
   if (whole_service) command.service = *unit.service;
+  if (whole_service && unit.central_maintenance) command.checks.push_back(*unit.central_maintenance);
   while (check != nullptr && check->record && token_of(unit, *check) == push.token &&
          push.checks.size() < kMaxChecksPerPush) {
     command.checks.push_back(*check->record);
@@ -201,6 +241,7 @@ std::optional<Push> LocalState::next_push(SyncUnit& unit) {
   }
   if (push.token.empty() && of_file && options_.token_of_files != nullptr)
     push.token = *options_.token_of_files;
+  if (unit.id.empty()) push.has_check_token = !push.token.empty();
   push.command = std::move(command);
   return push;
 }
@@ -278,7 +319,10 @@ void LocalState::reconcile_services(const model::NodeServices& remote, std::uint
 void LocalState::reconcile_service(SyncUnit& unit, const model::ServiceInstance& remote,
                                    std::uint64_t since) {
   if (unit.version > since || unit.pushing || unit.dirty) return;
-  if (unit.withdrawal == Withdrawal::kDone) unit.withdrawal = Withdrawal::kNone;  // it was refused, or undone
+  if (unit.withdrawal == Withdrawal::kDone) {  // it was refused, or undone
+    unit.withdrawal = Withdrawal::kNone;
+    unit.central_maintenance = nullptr;
+  }
   if (unit.service && unit.service->enable_tag_override && unit.service->tags != remote.tags) {
     model::ServiceInstance service = *unit.service;
     service.tags = remote.tags;
@@ -313,6 +357,7 @@ void LocalState::reconcile_check(const HealthCheck& remote, std::uint64_t since)
   }
   auto& [id, check] = *found;
   check.seen = reconciliation_;
+  check.in_catalog = true;
   if (check.version > since || check.dirty || !check.record) return;
   const bool same = deferred_.contains(id) ? same_without_output(*check.record, remote)
                                            : check.record->same_content(remote);

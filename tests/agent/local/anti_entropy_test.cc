@@ -346,18 +346,49 @@ TEST_CASE_METHOD(RevokedToken, "A withdrawn service returns only with a valid to
   report("service:web", "warning");
   REQUIRE(catalog.services.contains("web"));
   SECTION("a check fails") { report("service:web", "critical"); }
-  SECTION("a new definition has a critical check") {
+  SECTION("a new check fails, but not before it has run") {
     model::ServiceSpec changed = service_of("web", 2, {ttl_check("ttl", 24h), ttl_check("new", 24h)});
     changed.checks[0].id = "service:web";
     changed.token = "service";
     ok(agent->register_service(changed, {}));
-    world.run_for(1s);
+    world.run_for(5min);
+    REQUIRE(catalog.services.contains("web"));
+    report("service:web:2", "critical");
   }
   report("service:web", "passing");
   check_stays_out();
   spec.token = "replacement";
   ok(agent->register_service(spec, {}));
   CHECK(catalog.checks.at("service:web").status == "passing");
+}
+
+TEST_CASE_METHOD(RevokedToken, "A refused token registers no check", "[anti_entropy]") {
+  model::CheckSpec check = ttl_check("extra", 24h, GENERATE("web", ""));
+  revoked = check.token = "check";
+  ok(agent->register_check(check, {}));
+  report("extra", "critical");
+  world.run_for(5min);
+  CHECK_FALSE(catalog.checks.contains("extra"));
+  CHECK(catalog.services.contains("web"));
+}
+
+TEST_CASE_METHOD(RevokedToken, "Maintenance mode outlives the service's token", "[anti_entropy]") {
+  const std::string id = "_service_maintenance:web";
+  revoked = "service";
+  SECTION("at the agent") { ok(agent->set_service_maintenance("web", true, "", {.token = "operator"})); }
+  SECTION("in the catalog") {
+    model::HealthCheck& central = catalog.checks[id] = catalog.checks.at("service:web");
+    central.check_id = id;
+    central.type = "central-maintenance";
+    report("service:web", "critical");
+    check_stays_out();
+    spec.token = "replacement";
+    ok(agent->register_service(spec, {}));
+  }
+  CHECK(catalog.checks.contains(id));
+  ok(agent->set_service_maintenance("web", false, "", {.token = "operator"}));
+  CHECK_FALSE(catalog.checks.contains(id));
+  CHECK(catalog.services.contains("web"));
 }
 
 TEST_CASE_METHOD(RevokedToken, "A check whose own token is refused still counts", "[anti_entropy]") {
