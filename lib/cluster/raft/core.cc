@@ -405,7 +405,7 @@ Duration Core::up_to(Duration limit) { return limit / 1024 * draw_.below(1024); 
 /// one that knows of it: then it must lead until that is committed.
 bool Core::may_lead() const {
   const bool full = disk_full() && !is_alone();
-  return electable_ && !disk_hangs() && !full && !abstains(log_.last()) &&
+  return electable_ && !outranked() && !disk_hangs() && !full && !abstains(log_.last()) &&
          log_.may_vote(options_.id, commit_);
 }
 
@@ -450,11 +450,19 @@ void Core::note_survivor(const std::string& id, const Position& last) {
   if (last > own && !leapt_.contains(id)) output_.changed |= !std::exchange(outranked_, true);
 }
 
+/// A majority of survivors need not have every committed entry, so it gives the others time to object.
+bool Core::awaits_all_survivors() {
+  constexpr Duration kTimeForSurvivors = std::chrono::seconds(15);
+  if (log_.last_before_recovery() == log_.last() || votes_.size() >= configuration().voters()) return false;
+  if (!unanimous_until_) unanimous_until_ = now_ + kTimeForSurvivors;
+  return now_ < *unanimous_until_;
+}
+
 void Core::count_votes() {
   const bool won = configuration().quorum([&](const Server& server) {
     return std::find(votes_.begin(), votes_.end(), server.id) != votes_.end();
   });
-  if (!won) return;
+  if (!won || awaits_all_survivors()) return;
   if (role_ == Role::kPreCandidate) return stand(false);
   lead();
 }

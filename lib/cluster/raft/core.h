@@ -357,6 +357,7 @@ class Core {
   void stand(bool transfer);
   void ask_for_votes(VoteRequest request);
   void note_survivor(const std::string& id, const Position& last);
+  bool awaits_all_survivors();
   void count_votes();
   bool is_sound(const Message& message, const AppendRequest& request) const;
   void cut_behind(Index index);
@@ -421,6 +422,7 @@ class Core {
   bool abstained_ = false;
   std::set<std::string> leapt_;  ///< survivors whose logs are known to have the term leap of a recovery
   bool outranked_ = false;
+  std::optional<Time> unanimous_until_;  ///< see awaits_all_survivors()
   Index recovered_at_ = 0;  ///< recovery ends when the log is on disk up to here; 0: not known yet
   Role role_ = Role::kFollower;
   std::string leader_;

@@ -85,6 +85,25 @@ TEST_CASE("Survivors share a new ID, and a server outside the recovery keeps its
   CHECK_FALSE(world.leader());
 }
 
+TEST_CASE("The survivor with the most entries leads, also against a majority", "[raft][identity]") {
+  World world(5, GENERATE(range(1U, 4U)));
+  world.write("one");
+  REQUIRE(world.agreed("one "));
+  world.simulation.run_for(1s);
+  std::vector<Server> members = world.places[0].node->core().configuration().servers;
+  members.resize(3);
+  for (std::size_t at = 0; at < 2; ++at) world.stop(at);
+  world.write("late");
+  for (std::size_t at = 2; at < 5; ++at) world.stop(at);
+  for (std::size_t at = 0; at < 3; ++at) {
+    world.places[at].recover = members;
+    REQUIRE(world.start(at).ok());
+    world.simulation.run_for(10s);
+  }
+  world.write("two");
+  CHECK(world.agreed("one late two "));
+}
+
 TEST_CASE("A late survivor with a later term does not undo a recovery", "[raft][identity]") {
   World world(5, GENERATE(range(1U, 6U)));
   world.write("one");
