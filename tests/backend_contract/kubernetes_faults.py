@@ -6,7 +6,7 @@ import shutil
 import time
 
 from actor import Actor, addresses
-from contract import ONE, TWO
+from contract import ONE, THREE, TWO
 from faults import relays_behind_a_name
 from harness.check import eventually, expect
 from kubernetes_cases import pod
@@ -132,19 +132,24 @@ def chooses_one_port_for_a_service(folder):
                     endpoint_slice("b", "web", ["192.0.2.1"], {"grpc": 80, "metrics": 9090}))
         expect("the instances", addresses(actor.view("web")), [ONE])
         actor.await_log('no port "grpc"')
+    for other in "prometheus", "health":
+        actor.send("find", "web")
+        api.next().answer(200, listing(5, endpoint_slice("a", "web", ["192.0.2.3"], {other: 9090}),
+                                       endpoint_slice("b", "web", ["192.0.2.1", "192.0.2.2"], {"grpc": 80, other: 9090})))
+        expect(f"beside a pod with only {other}", addresses(actor.reply()["result"]), [ONE, TWO])
 
 
 def a_new_port_keeps_the_ready_pods(folder):
     api = ScriptedApi(folder)
     actor = Actor(api.url)
-    old = endpoint_slice("old", "web", ["192.0.2.1"], {"web": 80})
+    old = endpoint_slice("old", "web", ["192.0.2.1", "192.0.2.3"], {"web": 80})
     for ports, ready, wanted in (({"admin": 81, "web": 80}, False, [ONE]), ({"admin": 81, "web": 80}, True, [ONE, TWO]),
                                  ({"api": 81}, False, [ONE]), ({"http": 81, "web": 80}, False, [ONE])):
         actor.send("find", "web")
         api.next().answer(200, listing(5, old, endpoint_slice("new", "web", [pod("b", "192.0.2.2", ready=ready)], ports)))
-        expect(f"a pod with {ports}, ready: {ready}", addresses(actor.reply()["result"]), wanted)
+        expect(f"a pod with {ports}, ready: {ready}", addresses(actor.reply()["result"]), [*wanted, THREE])
     watch = begin_watch(api, actor, old, endpoint_slice("new", "web", ["192.0.2.2"], {"admin": 81, "web": 80}))
-    expect("the IDs", [each["id"] for each in actor.view("web")["value"]], [ONE, TWO])
+    expect("the IDs", [each["id"] for each in actor.view("web")["value"]], [ONE, TWO, THREE])
     watch.answer(200)
     watch.event("DELETED", versioned("old", 6))
     actor.await_addresses("web", ["192.0.2.2:81"])

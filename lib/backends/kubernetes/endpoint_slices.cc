@@ -144,13 +144,8 @@ PortChoice choose_port(std::span<const SliceInstances* const> slices) {
     const PortChoice& first = slice->ports.begin()->first;
     if (first.rank == PortChoice::Rank::kWanted) return first;
     if (first.rank == PortChoice::Rank::kNone) continue;
-    for (const auto& [port, number] : slice->ports) {
-      // Otherwise one pod that only exports metrics would draw all calls to that port.
-      if (port.rank != first.rank || (port != first && port.name.find("metrics") != std::string::npos))
-        continue;
-      endpoints[port].first += slice->ready;
-      endpoints[port].second += slice->still_serving.size();
-    }
+    endpoints[first].first += slice->ready;
+    endpoints[first].second += slice->still_serving.size();
   }
   const auto best = std::ranges::max_element(endpoints, {}, [](const auto& entry) { return entry.second; });
   return best == endpoints.end() ? PortChoice() : best->first;

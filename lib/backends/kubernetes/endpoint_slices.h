@@ -51,8 +51,8 @@ SliceInstances read_slice(const Message& slice, const SliceOptions& options,
                           std::span<const std::size_t> known_digests = {});
 
 /// The port of a service: the wanted one if any endpoint has it. Otherwise the one with the most ready
-/// endpoints, then with the most that still serve, then the least. An endpoint counts for its ports of the
-/// best rank, but for one that is named for metrics only if that is its first.
+/// endpoints, then with the most that still serve, then the least. An endpoint counts only for its first
+/// port, or one pod with just a monitoring port would draw all calls to that.
 PortChoice choose_port(std::span<const SliceInstances* const> slices);
 
 /// The same endpoint at another of its ports.
