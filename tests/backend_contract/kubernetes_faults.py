@@ -19,6 +19,7 @@ def lease(version, **spec):
 
 
 HELD = lease(5, holderIdentity="other", leaseDurationSeconds=600)
+EXTERNAL = {"metadata": {"name": "db"}, "spec": {"type": "ExternalName", "externalName": "db.test"}}
 
 
 def next_besides_watches(api):
@@ -158,14 +159,27 @@ def a_new_port_keeps_the_ready_pods(folder):
 def an_external_name_is_no_empty_service(folder):
     api = ScriptedApi(folder)
     actor = Actor(api.url)
-    external = {"metadata": {"name": "db"}, "spec": {"type": "ExternalName", "externalName": "db.test"}}
-    for response, code in (((200, listing(5, external)), "failed_precondition"), ((200, listing(5)), "ok"),
-                           ((500, {}), "unavailable"), ((403, {}), "ok")):
+    for response, code in (((200, listing(5, EXTERNAL)), "failed_precondition"), ((200, listing(5)), "ok"),
+                           ((500, {}), "ok"), ((403, {}), "ok")):
         api.services, api.readiness = response, (403, {})
         actor.send("find", "db")
         api.next().answer(200, listing(5))
         expect(f"with {response}", actor.reply()["code"], code)
     actor.await_log("ExternalName")
+
+
+def the_last_slice_goes_whatever_the_service_is(folder):
+    for response in (200, listing(5, EXTERNAL)), (500, {}), None:
+        api = ScriptedApi(folder)
+        api.services = response
+        actor = Actor(api.url)
+        watch = begin_watch(api, actor)
+        watch.answer(200)
+        watch.event("DELETED", versioned("a", 6))
+        eventually(f"an empty view with {response}", lambda actor=actor: not actor.view("web")["value"], 10)
+    actor.send("find", "db", timeout=10000)
+    api.next().answer(200, listing(6))
+    expect("a lookup without a response about the Service", actor.reply()["code"], "ok")
 
 
 def a_try_trusts_no_clock(folder):
@@ -260,4 +274,4 @@ CASES = [a_starting_server_is_an_outage, a_waiting_claim_outlives_refusals, rene
          chooses_one_port_for_a_service, terminating_pods_are_the_last_resort, reads_a_repaired_kubeconfig,
          a_new_port_keeps_the_ready_pods, an_external_name_is_no_empty_service, a_try_trusts_no_clock]
 LONG = [a_probe_ends_no_watch_that_works, tries_each_address_of_the_api_server, uses_renewed_client_certificates,
-        a_holder_without_a_watch_notices_a_deletion]
+        a_holder_without_a_watch_notices_a_deletion, the_last_slice_goes_whatever_the_service_is]

@@ -27,7 +27,7 @@ class ScriptedApi(http.server.ThreadingHTTPServer):
             if self.path == "/readyz":
                 return self.answer(*self.server.readiness)
             if "/services?" in self.path:
-                return self.answer(*self.server.services)
+                return self.answer(*self.server.services) if self.server.services else time.sleep(60)
             self.query = dict(urllib.parse.parse_qsl(urllib.parse.urlsplit(self.path).query))
             self.finished = threading.Event()
             self.server.requests.put(self)
@@ -61,7 +61,7 @@ class ScriptedApi(http.server.ThreadingHTTPServer):
     def __init__(self, folder, user=None, client_ca=None):
         super().__init__(("127.0.0.1", 0), self.Handler)
         self.requests, self.readiness, self.write_results = queue.Queue(), (200, {}), []
-        self.services = 403, {}
+        self.services = 403, {}  # None: no response
         server, cluster = f"http{'s' if client_ca else ''}://127.0.0.1:{self.server_port}", {}
         if client_ca:
             certificate, key = make_certificate(folder)

@@ -1,14 +1,25 @@
 #include "lib/backends/kubernetes/external_name.h"
 
+#include <chrono>
 #include <utility>
 
 #include "lib/foundation/base/strings.h"
 
 namespace discovery::backends::kubernetes {
+namespace {
+
+/// How long a lookup waits for the Service.
+constexpr Duration kPatience = std::chrono::seconds(2);
+
+}  // namespace
 
 ExternalNameCheck::ExternalNameCheck(ApiClient& client, const Target& target, Reading reading,
                                      std::function<void()> changed)
-    : target_(target), changed_(std::move(changed)), stop_(client.env().make_timer()) {
+    : target_(target),
+      changed_(std::move(changed)),
+      patience_(client.env().make_timer()),
+      stop_(client.env().make_timer()) {
+  patience_->start(kPatience, [this] { decide(); });
   const Collection services{
       .api = "/api/v1", .name_space = target.name_space, .resource = "services", .may_be_forbidden = true};
   informer_.emplace(client, services.named(target.service), reading,
@@ -26,14 +37,14 @@ void ExternalNameCheck::on_put(const Message& service) {
 }
 
 void ExternalNameCheck::on_error(const Status& cause) {
-  if (cause.code() != Code::kPermissionDenied) return decide(cause);
-  stop_->start({}, [this] { informer_.reset(); });
-  target_.on_forbidden(cause);
-  decide(seen_);
+  if (cause.code() == Code::kPermissionDenied) stop_->start({}, [this] { informer_.reset(); });
+  target_.on_failure(cause);
+  decide();
 }
 
-void ExternalNameCheck::decide(const Status& verdict) {
-  verdict_ = verdict;
+void ExternalNameCheck::decide() {
+  patience_->cancel();
+  verdict_ = seen_;
   changed_();
 }
 

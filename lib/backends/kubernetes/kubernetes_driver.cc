@@ -92,7 +92,9 @@ class SliceFollower final : public Follower, private RecordObserver<Message> {
 
   void publish() {
     const std::optional<Status> verdict = external_ ? external_->verdict() : Status();
-    if (verdict) verdict->ok() ? table_.commit(index_) : table_.fail(*verdict);
+    if (verdict) shows_slices_ = verdict->ok();
+    if (shows_slices_) return table_.commit(index_);
+    if (verdict) table_.fail(*verdict);
   }
 
   void show(const std::string& name, SliceInstances& slice, Use use) {
@@ -131,6 +133,7 @@ class SliceFollower final : public Follower, private RecordObserver<Message> {
   InstanceTable table_;
   std::map<std::string, Slice> slices_;
   Index index_ = 0;
+  bool shows_slices_ = false;                  // by the last verdict, which stands until the next
   std::optional<ExternalNameCheck> external_;  // while the service is known to have no slices
   Informer informer_;
 };
@@ -156,7 +159,7 @@ class KubernetesDriver final : public Driver {
                                      Emit<Instances> emit) override {
     if (!query.tags.empty()) return unsupported("Lookup::tags");
     ExternalNameCheck::Target target{
-        namespace_, {}, [this](const Status& cause) { warn_of_forbidden_services(cause); }};
+        namespace_, {}, [this](const Status& cause) { warn_of_unreadable_services(cause); }};
     SliceOptions options = defaults_;
     if (!query.service.empty()) {
       const std::string service = base::to_lower(query.service);
@@ -195,7 +198,7 @@ class KubernetesDriver final : public Driver {
   }
 
  private:
-  void warn_of_forbidden_services(const Status& cause) {
+  void warn_of_unreadable_services(const Status& cause) {
     if (std::exchange(has_warned_, true)) return;
     host_.env.log().write(Level::kWarn, name(),
                           "cannot tell an absent service from one of type ExternalName: " + cause.message());
