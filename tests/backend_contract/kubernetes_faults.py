@@ -195,6 +195,17 @@ def a_try_trusts_no_clock(folder):
     expect("a holder whose clock is behind", actor.reply()["code"], "conflict")
 
 
+def only_the_first_try_waits_also_after_observing(folder):
+    api = ScriptedApi(folder)
+    actor = Actor(api.url)
+    actor("session")
+    abandoned = lease(5, holderIdentity="other", leaseDurationSeconds=60, renewTime="2001-01-01T00:00:00.000000Z")
+    for words, code in (("leader", "leader"), "ok"), (("try",), "deadline_exceeded"), (("try",), "conflict"):
+        actor.send(*words, "job", timeout=4000)
+        next_besides_watches(api).answer(200, listing(5, abandoned))
+        expect(words[0], actor.reply()["code"], code)
+
+
 def terminating_pods_are_the_last_resort(folder):
     api = ScriptedApi(folder)
     actor = Actor(api.url)
@@ -274,4 +285,5 @@ CASES = [a_starting_server_is_an_outage, a_waiting_claim_outlives_refusals, rene
          chooses_one_port_for_a_service, terminating_pods_are_the_last_resort, reads_a_repaired_kubeconfig,
          a_new_port_keeps_the_ready_pods, an_external_name_is_no_empty_service, a_try_trusts_no_clock]
 LONG = [a_probe_ends_no_watch_that_works, tries_each_address_of_the_api_server, uses_renewed_client_certificates,
-        a_holder_without_a_watch_notices_a_deletion, the_last_slice_goes_whatever_the_service_is]
+        a_holder_without_a_watch_notices_a_deletion, the_last_slice_goes_whatever_the_service_is,
+        only_the_first_try_waits_also_after_observing]

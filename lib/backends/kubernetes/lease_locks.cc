@@ -38,7 +38,7 @@ class LeaseLocks::Observation final : private RecordObserver<Message> {
         expiry_(locks.client_.env().make_timer()),
         informer_(locks.client_, locks.leases_.named(name_), {}, *this) {
     if (const auto seen = locks_.sightings_.find(name_); seen != locks_.sightings_.end())
-      protection_ = seen->second;
+      protection_ = seen->second.protection;
   }
 
   /// Reads the Lease again, unless that is under way.
@@ -72,9 +72,9 @@ class LeaseLocks::Observation final : private RecordObserver<Message> {
     protection_.observe(record_.value_or(LeaseRecord()), std::exchange(after_gap_, false), now());
     auto& sightings = locks_.sightings_;
     if (sightings.size() >= kMaxSightings && !sightings.contains(name_))
-      sightings.erase(
-          std::ranges::min_element(sightings, {}, [](const auto& entry) { return entry.second.until(); }));
-    sightings[name_] = protection_;
+      sightings.erase(std::ranges::min_element(
+          sightings, {}, [](const auto& entry) { return entry.second.protection.until(); }));
+    sightings[name_].protection = protection_;
     is_protected() ? expiry_->start(protection_.until() - now(), [this] { changed_({}); })
                    : expiry_->cancel();
     changed_({});
@@ -123,7 +123,6 @@ class LeaseLocks::LeaseClaim final : public api::Claim {
         spec_(std::move(spec)),
         name_(lease_name(spec_.key)),
         number_(env_.random().next()),
-        is_first_sight_(!locks.sightings_.contains(name_)),
         observer_(observer),
         pause_(env_.make_timer()),
         expiry_(env_.make_timer()),
@@ -146,8 +145,14 @@ class LeaseLocks::LeaseClaim final : public api::Claim {
 
   void on_change(const Status& status) {
     if (ended_) return;
+    if (status.ok() && !spec_.wait) note_try();
     if (status.ok()) return held_ ? check_held() : advance();
     if (!held_) on_failure(status);
+  }
+
+  void note_try() {
+    const auto seen = locks_.sightings_.find(name_);
+    if (seen != locks_.sightings_.end() && !std::exchange(seen->second.was_tried, true)) is_first_try_ = true;
   }
 
   void on_failure(const Status& cause) {
@@ -161,7 +166,7 @@ class LeaseLocks::LeaseClaim final : public api::Claim {
   /// looks abandoned, until it expires or changes.
   bool awaits_expiry() {
     const std::optional<LeaseRecord>& record = lease_.record();
-    if (!is_first_sight_ || !record || record->protection() > kMaxAwaitedExpiry) return false;
+    if (!is_first_try_ || !record || record->protection() > kMaxAwaitedExpiry) return false;
     if (awaited_.empty() && record->looks_abandoned(env_.clock().wall())) awaited_ = record->signature;
     return awaited_ == record->signature;
   }
@@ -310,7 +315,6 @@ class LeaseLocks::LeaseClaim final : public api::Claim {
   const api::ClaimSpec spec_;
   const std::string name_;
   const std::uint64_t number_;
-  const bool is_first_sight_;  // the agent has not seen the Lease before
   api::ClaimObserver& observer_;
   std::optional<Term> term_;  // of the latest attempt; earlier ones can no longer apply
   Index attempted_ = 0;       // the version that the latest request was based on
@@ -319,6 +323,7 @@ class LeaseLocks::LeaseClaim final : public api::Claim {
   Status last_failure_;
   base::RetryState retry_;
   int conflicts_ = 0;
+  bool is_first_try_ = false;  // of this agent for the Lease
   bool waiting_ = false;
   bool pausing_ = false;
   bool held_ = false;
@@ -393,7 +398,7 @@ void LeaseLocks::release(const std::string& name, const Term& term, Callback<Uni
         if (!body.ok())
           return done(Status(Code::kNotFound, "the lock was already lost: " + body.status().message()));
         if (const auto seen = sightings_.find(name);
-            seen != sightings_.end() && seen->second.last_term() == term.claim)
+            seen != sightings_.end() && seen->second.protection.last_term() == term.claim)
           sightings_.erase(seen);
         done(Unit{});
       });

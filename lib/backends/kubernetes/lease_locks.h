@@ -31,6 +31,10 @@ class LeaseLocks {
     SessionOptions options;
     std::map<std::string, Term> terms{};  ///< the latest of each Lease that it may hold
   };
+  struct Sighting {
+    LeaseProtection protection;
+    bool was_tried = false;  ///< try_acquire() has seen it
+  };
 
   ApiRequest patch(const std::string& name, const char* verb, std::string body, Duration timeout) const;
   void release(const std::string& name, const Term& term, Callback<Unit> done);
@@ -40,7 +44,7 @@ class LeaseLocks {
   std::map<std::string, Session> sessions_;
   /// By Lease. With these, repeated calls of try_acquire() see a dead holder's Lease expire, and respect a
   /// deleted one.
-  std::map<std::string, LeaseProtection> sightings_;
+  std::map<std::string, Sighting> sightings_;
 };
 
 }  // namespace discovery::backends::kubernetes
