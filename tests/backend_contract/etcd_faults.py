@@ -340,6 +340,23 @@ def verifies_working_watches_in_few_requests(folder):
     expect("none is listed again, or verified twice at one revision", requests[0] < 30 and requests[1] < 10, seen=requests)
 
 
+def a_large_watch_combines_changes(folder):
+    etcd = Etcd(folder)
+    writer, watcher = Actor(etcd.url), Actor(etcd.url)
+    for batch in range(100):
+        writer("commit", *(f"put:p/{batch}-{number}:x" for number in range(100)))
+    watcher("watch_prefix", "all", "p/")
+    writer("put", "p/first", "x")
+    until("the watch runs", lambda: len(watcher.view("all")["value"]), 10001)
+    watcher.pause()
+    writer("begin_puts", "p/k", count=1000, size=1)
+    await_puts(writer)
+    watcher.resume()
+    until("the keys", lambda: len(watcher.view("all")["value"]), 11001)
+    views = watcher.ask("latest", "all")["views"]
+    expect("a backlog takes few views", views < 50, seen=views)
+
+
 def outlives_a_restart_behind_an_authenticated_proxy(folder):
     """The proxy resumes its watches with tokens that are no longer valid, and does not pass on the refusal."""
     etcd = EtcdProxy(folder)
@@ -374,4 +391,4 @@ LONG = [renews_through_the_proxy, renews_during_a_flood, tries_each_address_of_a
         outlives_changes_of_roles_and_passwords, a_delayed_report_loses_to_a_later_one, follows_a_rebuilt_cluster,
         follows_a_cluster_rebuilt_behind_the_proxy, many_watches_resume_together, a_refused_watch_ends_no_other,
         notices_watches_that_miss_changes, verifies_working_watches_in_few_requests,
-        outlives_a_restart_behind_an_authenticated_proxy]
+        outlives_a_restart_behind_an_authenticated_proxy, a_large_watch_combines_changes]

@@ -16,7 +16,9 @@ class KeyFollower final : public Follower, private RecordObserver<KeyValue> {
  public:
   KeyFollower(Client& client, std::size_t prefix_size, RangeFollower::Options options,
               Emit<model::KvEntries> emit)
-      : prefix_size_(prefix_size), table_(std::move(emit)), range_(client, std::move(options), *this) {}
+      : prefix_size_(prefix_size),
+        table_(client.env(), std::move(emit)),
+        range_(client, std::move(options), *this) {}
 
  private:
   void on_listing() override { table_.clear(); }

@@ -18,7 +18,7 @@ class ConfigMapFollower final : public Follower, private RecordObserver<Message>
                     Emit<model::KvEntries> emit)
       : host_(host),
         query_(std::move(query)),
-        table_(std::move(emit)),
+        table_(host.env, std::move(emit)),
         informer_(client, std::move(maps), reading, *this) {}
 
  private:
