@@ -1,13 +1,14 @@
 """etcd with limits, proxies, delays and changing credentials. Each case takes a directory, and starts its own servers."""
 
 import functools
+import json
 import os
 import pathlib
 import shutil
 import subprocess
 import time
 
-from actor import Actor, addresses
+from actor import Actor, addresses, values
 from contract import ONE, THREE, TWO
 from faults import Relay, WatchDroppingRelay, relays_behind_a_name
 from harness.check import eventually, expect, until
@@ -324,6 +325,59 @@ def notices_watches_that_miss_changes(folder):
         until("the new stream works", functools.partial(value_of, actor, key), "last", 10)
 
 
+def audit_repairs_busy_ranges(folder):
+    etcd = Etcd(folder)
+    changes, actors = {"created": "new", "updated": "new", "deleted": None}, {}
+    for key, value in changes.items():
+        etcd.set_key(f"p/{key}", None if key == "created" else "old")
+        relay = WatchDroppingRelay(etcd.hosts[0])
+        actor = actors[key] = Actor(f"etcd://{relay.address}/app")
+        actor("watch_prefix", "all", "p/")
+        etcd.set_key("p/busy", key)
+        until("the watch runs", lambda actor=actor: values(actor.view("all")).get("p/busy"), key)
+        relay.drop = f"p/{key}".encode()
+        etcd.set_key(f"p/{key}", value)
+        eventually("the event is lost", lambda relay=relay: not relay.drop)
+
+    def write_and_look():
+        etcd.set_key("p/busy", "x")
+        return {key: values(actor.view("all")).get(f"p/{key}") for key, actor in actors.items()}
+
+    eventually("the views are repaired", lambda: write_and_look() == changes, 40, interval=0.5)
+
+
+def audit_accepts_changes_and_compactions(folder):
+    etcd = Etcd(folder)
+    etcd.set_key("quiet", "x")
+    writer, watcher = Actor(etcd.url), Actor(etcd.url)
+    watcher("watch_prefix", "busy", "p/")
+    watcher("watch_key", "quiet", "quiet")
+    end = time.monotonic() + 33  # two rounds
+    while time.monotonic() < end:
+        for number in range(30):
+            writer("commit", f"put:p/a{number % 7}:x", f"put:p/b{number}:x")
+            time.sleep(0.02)
+        etcd.ctl("compact", str(json.loads(etcd.ctl("del", "--prefix", "app/p/b1", "-w", "json"))["header"]["revision"]))
+    expect("the alarms", [line for line in watcher.said if "has missed" in line], [])
+
+
+def audit_ends_a_revoked_watch_that_is_current(folder):
+    etcd = Etcd(folder, flags=["--bcrypt-cost=4"])
+    for words in "user add app:a", "role add app", "role grant-permission app read app/open", "user grant-role app app":
+        etcd.ctl(*words.split())
+    etcd.ctl("role", "grant-permission", "app", "read", "app/secret")
+    etcd.enable_auth()
+    actor = Actor(etcd.url.replace("//", "//app:a@"))
+    for key in "open", "secret":
+        actor("watch_key", key, key)
+    etcd.set_key("secret", "old")
+    until("the watch runs", lambda: value_of(actor, "secret"), "old")
+    etcd.ctl("role", "revoke-permission", "app", "app/secret")
+    etcd.set_key("secret", "new")
+    expect("the error", actor.await_stale("secret", 40)["code"], "permission_denied")
+    expect("the other watch", actor.view("open")["live"])
+
+
 def verifies_working_watches_in_few_requests(folder):
     etcd = Etcd(folder)
     etcd.set_instances("web", [ONE, TWO])
@@ -391,4 +445,5 @@ LONG = [renews_through_the_proxy, renews_during_a_flood, tries_each_address_of_a
         outlives_changes_of_roles_and_passwords, a_delayed_report_loses_to_a_later_one, follows_a_rebuilt_cluster,
         follows_a_cluster_rebuilt_behind_the_proxy, many_watches_resume_together, a_refused_watch_ends_no_other,
         notices_watches_that_miss_changes, verifies_working_watches_in_few_requests,
-        outlives_a_restart_behind_an_authenticated_proxy, a_large_watch_combines_changes]
+        outlives_a_restart_behind_an_authenticated_proxy, a_large_watch_combines_changes, audit_repairs_busy_ranges,
+        audit_accepts_changes_and_compactions, audit_ends_a_revoked_watch_that_is_current]

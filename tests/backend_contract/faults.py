@@ -77,10 +77,13 @@ class Relay:
 
 
 class WatchDroppingRelay(Relay):
-    """For HTTP/2 without TLS. After silence(), the streams that have had a response get no more data."""
+    """For HTTP/2 without TLS. After silence(), the streams that have had a response get no more data.
+
+    The next frame of a response that contains `drop` is lost.
+    """
 
     def __init__(self, target):
-        self.streams, self.silent = set(), set()
+        self.streams, self.silent, self.drop = set(), set(), None
         super().__init__(target)
 
     def silence(self):
@@ -92,7 +95,9 @@ class WatchDroppingRelay(Relay):
         frames = source.makefile("rb")
         while head := frames.read(9):
             body, stream, is_data = frames.read(int.from_bytes(head[:3], "big")), (source, head[5:]), head[3] == 0
-            if not (is_data and stream in self.silent):
+            if is_data and self.drop and self.drop in body:
+                self.drop = None
+            elif not (is_data and stream in self.silent):
                 pieces.put((0, head + body))
             if is_data:
                 self.streams.add(stream)

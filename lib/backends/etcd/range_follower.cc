@@ -70,7 +70,7 @@ void RangeFollower::on_page(const Result<RangeResponse>& page) {
   resync_.on_listed();
   bytes_ = 0;
   if (!options_.reading.once) {
-    watch_ = client_.watch({options_.span, next_page_.revision, listed_},
+    watch_ = client_.watch({options_.span, next_page_.revision, WatchLedger(next_page_.revision, listed_)},
                            [this](const Result<WatchResponse>& response) { on_watch(response); });
   }
   observer_.on_commit(next_page_.revision);

@@ -9,6 +9,8 @@ namespace {
 
 /// Above those that a server assigns.
 constexpr std::uint64_t kFirstWatchId = std::uint64_t{1} << 40;
+/// Bounds the memory of a watch whose audits keep failing.
+constexpr std::size_t kMaxUnverifiedChanges = 1'000'000;
 
 Status cause_of_end(const WatchResponse& response) {
   if (response.compacted != 0)
@@ -117,7 +119,7 @@ std::vector<std::uint64_t> WatchStream::running() const {
   return numbers;
 }
 
-const WatchPosition* WatchStream::position(std::uint64_t number) const {
+WatchPosition* WatchStream::position(std::uint64_t number) {
   const auto watch = watches_.find(number);
   return watch == watches_.end() ? nullptr : &watch->second.position;
 }
@@ -170,13 +172,9 @@ void WatchStream::on_message(std::string_view message) {
   if (response->cancelled || response->compacted != 0) return end(known->second, cause_of_end(*response));
   if (response->events.empty()) return;
   Entry& watch = watches_.at(known->second);
-  for (const WatchEvent& event : response->events) {
-    if (event.deleted) {
-      --watch.position.keys;
-    } else if (event.entry.created == event.entry.modified) {
-      ++watch.position.keys;
-    }
-  }
+  if (watch.position.ledger.unverified_changes() > kMaxUnverifiedChanges)
+    return end(known->second, {Code::kUnavailable, "it is restarted after too many unverified changes"});
+  for (const WatchEvent& event : response->events) watch.position.ledger.record(event);
   watch.position.revision = response->events.back().entry.modified;
   revision_ = std::max(revision_, watch.position.revision);
   OnWatch(watch.on_watch)(response);

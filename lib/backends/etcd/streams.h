@@ -15,6 +15,7 @@
 #include "lib/backends/driver/driver.h"
 #include "lib/backends/etcd/failures.h"
 #include "lib/backends/etcd/messages.h"
+#include "lib/backends/etcd/watch_ledger.h"
 
 namespace discovery::backends::etcd {
 
@@ -46,8 +47,8 @@ using OnWatch = std::function<void(const Result<WatchResponse>&)>;
 /// What a watch knows of its keys.
 struct WatchPosition {
   KeySpan span{};
-  Index revision = 0;      ///< of the listing, and then of the last event
-  std::uint64_t keys = 0;  ///< how many existed at that revision
+  Index revision = 0;  ///< of the listing, and then of the last event
+  WatchLedger ledger;
 };
 
 /// Runs any number of watches on one stream.
@@ -70,7 +71,7 @@ class WatchStream {
   /// The numbers of the running watches, in order. None is ever reused.
   std::vector<std::uint64_t> running() const;
   /// Null if the watch has ended.
-  const WatchPosition* position(std::uint64_t number) const;
+  WatchPosition* position(std::uint64_t number);
   void end(std::uint64_t number, const Status& cause);
 
  private:

@@ -35,10 +35,8 @@ void WatchAudit::begin_round() {
   client_.range({.span = key, .keys_only = true}, purpose(),
                 lifetime_.guard([this](const Result<RangeResponse>& response) {
                   const Index current = response.ok() ? response->revision : 0;
-                  if (std::exchange(verified_, current) != current || !response.ok()) {
-                    for (const std::uint64_t number : watches_.running()) {
-                      if (watches_.position(number)->revision != current) due_.push_back(number);
-                    }
+                  for (const std::uint64_t number : watches_.running()) {
+                    if (watches_.position(number)->ledger.verified() != current) due_.push_back(number);
                   }
                   send_batch();
                 }));
@@ -46,14 +44,14 @@ void WatchAudit::begin_round() {
 
 void WatchAudit::send_batch() {
   TxnRequest txn;
-  std::vector<Check> batch;
+  std::vector<std::uint64_t> batch;
   for (std::uint64_t keys = 0; !due_.empty() && batch.size() < batch_size_ && keys < kKeysPerRequest;
        due_.pop_front()) {
     const WatchPosition* at = watches_.position(due_.front());
     if (at == nullptr) continue;
-    txn.read({.span = at->span, .limit = 1, .keys_only = true, .modified_from = at->revision + 1});
-    batch.push_back({due_.front(), at->revision});
-    keys += at->keys;
+    txn.read({.span = at->span, .keys_only = true, .modified_from = at->ledger.verified() + 1});
+    batch.push_back(due_.front());
+    keys += at->ledger.keys() + at->ledger.unverified_changes();
   }
   if (batch.empty()) return timer_->start(kDeliveryTime, [this] { end_round(); });
   client_.txn(txn, false, purpose(),
@@ -63,45 +61,34 @@ void WatchAudit::send_batch() {
               }));
 }
 
-void WatchAudit::on_batch(const std::vector<Check>& batch, const Result<TxnResponse>& response) {
+void WatchAudit::on_batch(const std::vector<std::uint64_t>& batch, const Result<TxnResponse>& response) {
   if (response.ok() && response->reads.size() == batch.size()) {
-    for (std::size_t i = 0; i < batch.size(); ++i) {
-      const WatchPosition* at = unmoved(batch[i]);
-      if (at != nullptr && response->reads[i].entries.empty() && response->reads[i].count == at->keys)
-        continue;
-      verified_ = 0;
-      behind_.push_back(batch[i]);
-    }
+    for (std::size_t i = 0; i < batch.size(); ++i)
+      checks_.push_back({batch[i], WatchLedger::summarize(response->revision, response->reads[i])});
   } else if (response.ok() || base::is_outage(response.status())) {
-    verified_ = 0;
     due_.clear();
   } else if (batch.size() > 1) {
     // The cause may be --max-txn-ops, or the permission for one span.
     batch_size_ = batch.size() / 2;
-    for (const Check& check : batch) due_.push_front(check.number);
+    for (const std::uint64_t number : batch) due_.push_front(number);
   } else {
     // The listing that follows verifies the view, or reports the refusal.
     batch_size_ = kSpansPerRequest;
-    watches_.end(batch.front().number, with_code(Code::kUnavailable, response.status()));
+    watches_.end(batch.front(), with_code(Code::kUnavailable, response.status()));
   }
 }
 
 void WatchAudit::end_round() {
   timer_->start(kPauseBetweenRounds, [this] { begin_round(); });
-  for (const Check& check : std::exchange(behind_, {})) {
-    const WatchPosition* at = unmoved(check);
-    if (at == nullptr) continue;
+  for (const Check& check : std::exchange(checks_, {})) {
+    WatchPosition* at = watches_.position(check.number);
+    if (at == nullptr || at->ledger.verify(check.actual)) continue;
     const Status cause =
         in_context("the watch of " + base::go_quote(at->span.key),
-                   {Code::kUnavailable, "it has missed a change, so all watches start again"});
+                   {Code::kUnavailable, "it has missed a change or lags behind, so all watches start again"});
     client_.env().log().write(Level::kWarn, "etcd", cause.message());
     return watches_.fail(cause);
   }
-}
-
-const WatchPosition* WatchAudit::unmoved(const Check& check) const {
-  const WatchPosition* at = watches_.position(check.number);
-  return at != nullptr && at->revision == check.revision ? at : nullptr;
 }
 
 }  // namespace discovery::backends::etcd

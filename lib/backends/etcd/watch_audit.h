@@ -16,9 +16,9 @@ class Client;
 /// Ends a watch stream that misses changes while its connection works, as behind a gRPC proxy whose own watch
 /// was refused. A progress request cannot show that, because the proxy does not support it.
 ///
-/// Each round reads the cluster's revision. If that has changed, it asks for the number of keys in each
-/// watched span, and for one that is newer than the watch. One request is in flight at a time. Threads: the
-/// loop's.
+/// Each round reads the cluster's revision. For each watch that is not verified at it, it reads the number of
+/// keys and those that have changed, gives the events time to arrive, and compares. One request is in flight
+/// at a time. Threads: the loop's.
 class WatchAudit {
  public:
   /// The references outlive it.
@@ -28,26 +28,23 @@ class WatchAudit {
   void start();
 
  private:
-  /// A watch, and its revision when the request was sent.
+  /// A watch, and what etcd has in its span.
   struct Check {
     std::uint64_t number;
-    Index revision;
+    WatchLedger::Summary actual;
   };
 
   void begin_round();
   void send_batch();
-  void on_batch(const std::vector<Check>& batch, const Result<TxnResponse>& response);
+  void on_batch(const std::vector<std::uint64_t>& batch, const Result<TxnResponse>& response);
   void end_round();
-  /// Null if the watch has ended or has had an event since.
-  const WatchPosition* unmoved(const Check& check) const;
 
   Client& client_;
   WatchStream& watches_;
   bool running_ = false;
-  Index verified_ = 0;             // the revision of the last round, if that has verified every watch
   std::deque<std::uint64_t> due_;  // the watches that this round has yet to check
   std::size_t batch_size_ = 0;
-  std::vector<Check> behind_;
+  std::vector<Check> checks_;
   const std::unique_ptr<env::Timer> timer_;
   base::Lifetime lifetime_;
 };
