@@ -35,7 +35,7 @@ SHARING = {
 }
 ALONE = {"etcd-cases": etcd_cases.CASES, "etcd-clusters": etcd_cases.CLUSTERS, "scripted": scripted_cases.CASES,
          "etcd-faults": etcd_faults.CASES, "scripted-faults": kubernetes_faults.CASES + dns_faults.CASES,
-         "slow-faults": etcd_faults.LONG + kubernetes_faults.LONG + dns_faults.LONG,
+         "slow-faults": etcd_faults.LONG + kubernetes_faults.LONG + dns_faults.LONG + scripted_cases.LONG,
          "etcd-go": etcd_cases.LONG, "etcd-competition": [competition.competes_with_etcdctl],
          "kubernetes-competition": [competition.competes_with_client_go]}
 DEFAULT = ["discoveryd", "dns", "file", "etcd", "etcd-cases", "etcd-clusters", "scripted", "etcd-faults", "scripted-faults"]

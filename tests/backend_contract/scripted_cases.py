@@ -397,9 +397,9 @@ def files_give_no_partial_view_as_live(folder):
     first.write_text(one + three)
     for text in "", "services = [", two.replace("name", "nmae"), two.replace("port", "prot"):
         second.write_text(text)
-        for data_dir, wanted in (None, [ONE, THREE]), (views, [ONE, TWO, THREE]):
+        for data_dir in None, views:
             view = Actor(files.url, data_dir).run_once("find", "web")
-            expect(f"a start with {text!r}", (view["live"], addresses(view)), (False, wanted))
+            expect(f"a start with {text!r}", (view["live"], addresses(view)), (False, [ONE, THREE]))
     actor = Actor(files.url, views)
     expect("another service", actor("find", "db")["live"])
     actor("watch", "web", "web")
@@ -411,6 +411,33 @@ def files_give_no_partial_view_as_live(folder):
     expect("a file that its new name breaks", addresses(actor.view("web")), [ONE, THREE])
     for name in "agent", "example":
         Actor(f"file://{files.folder}/{name}.hcl").fails("unavailable", "defines no services", "find", "web")
+
+
+def files_apply_edits_beside_an_invalid_file(folder):
+    files, views = Files(folder), f"{folder}/views"
+    files.set_instances("web", [ONE, TWO])
+    actor = Actor(files.url, views)
+    actor("watch", "web", "web")
+    (files.folder / "new.hcl").touch()
+    actor.await_stale("web")
+    for wanted in [THREE], []:
+        files.set_instances("web", wanted)
+        until("the instances", lambda: addresses(actor.view("web")), wanted)
+    actor.exit()
+    view = Actor(files.url, views).run_once("watch", "web", "web")
+    expect("after a restart", (view["live"], addresses(view)), (False, []))
+
+
+def files_keep_a_partial_view_at_a_second_mistake(folder):
+    files = Files(folder)
+    web = files.folder / "web.hcl"
+    web.write_text('service { name = "web" address = "192.0.2.1" port = 80 }')
+    (files.folder / "new.hcl").touch()
+    actor = Actor(files.url)
+    actor("watch", "web", "web")
+    web.rename(files.folder / "web.json")
+    eventually("the error", lambda: "web.json" in actor.await_stale("web")["message"])
+    expect("the instances", addresses(actor.view("web")), [ONE])
 
 
 def files_keep_saved_views_while_invalid(folder):
@@ -478,3 +505,4 @@ CASES = [
     files_refuse_a_repair_that_breaks_another_instance,
     wrong_urls_are_named,
 ]
+LONG = [files_apply_edits_beside_an_invalid_file, files_keep_a_partial_view_at_a_second_mistake]

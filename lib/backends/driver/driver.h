@@ -43,7 +43,7 @@ struct Snapshot {
   std::shared_ptr<const T> value{};  ///< the same object as before if nothing has changed
   Status bad_record{};               ///< set if the value is empty and a record was skipped
   Status stale{};                    ///< set if this is only the last known state
-  bool is_partial = false;  ///< with `stale`: instances may be missing, so those of an earlier view stay
+  bool is_unknown = false;           ///< with `stale`: an earlier view is shown instead, as in an outage
 };
 
 /// Receives each snapshot and error. It must not destroy its follower.

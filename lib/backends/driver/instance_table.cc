@@ -1,7 +1,6 @@
 #include "lib/backends/driver/instance_table.h"
 
 #include <algorithm>
-#include <iterator>
 #include <tuple>
 #include <utility>
 #include <vector>
@@ -22,12 +21,6 @@ bool identity_less(const InstancePtr& a, const InstancePtr& b) {
 bool same_instance(const InstancePtr& a, const InstancePtr& b) { return a == b || *a == *b; }
 
 }  // namespace
-
-Instances united(const Instances& current, const Instances& earlier) {
-  Instances all;
-  std::ranges::set_union(current, earlier, std::back_inserter(all), identity_less);
-  return all;
-}
 
 InstancePtr InstanceTable::healthiest(std::span<const InstancePtr> duplicates) {
   return *std::min_element(
@@ -154,7 +147,7 @@ void InstanceTable::prepare_draft() {
     draft_ = latest_.value ? lists_.copy(*latest_.value, kMaxEdits) : std::make_shared<Instances>();
 }
 
-void InstanceTable::commit(Index index, const Status& stale, bool is_partial) {
+void InstanceTable::commit(Index index, const Status& stale) {
   if (std::exchange(in_listing_, false)) {
     for (auto at = records_.begin(); at != records_.end();) {
       const auto& [key, record] = *at++;
@@ -163,7 +156,6 @@ void InstanceTable::commit(Index index, const Status& stale, bool is_partial) {
   }
   latest_.index = index;
   latest_.stale = stale;
-  latest_.is_partial = is_partial;
   if (std::exchange(due_, true)) return;
   const Duration left = next_emit_ - host_.env.clock().monotonic();
   left <= Duration::zero() ? flush() : timer_->start(left, [this] { flush(); });

@@ -16,10 +16,6 @@ namespace discovery::backends {
 
 using InstancePtr = std::shared_ptr<const Instance>;
 
-/// `current`, and those of `earlier` that have another name, ID or node. All are in the order of snapshots.
-/// Pure.
-Instances united(const Instances& current, const Instances& earlier);
-
 /// Turns records into snapshots of the instances that match a query. A record has any number of instances,
 /// and several records may have the same one. Unchanged instances keep their objects.
 ///
@@ -42,7 +38,7 @@ class InstanceTable {
   void erase(std::string_view record);
 
   /// Emits the state, at most once a millisecond.
-  void commit(Index index, const Status& stale = {}, bool is_partial = false);
+  void commit(Index index, const Status& stale = {});
   void fail(const Status& cause);
 
  private:

@@ -7,12 +7,10 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <type_traits>
 #include <utility>
 
 #include "lib/agent/remote/answer_files.h"
 #include "lib/backends/driver/driver.h"
-#include "lib/backends/driver/instance_table.h"
 #include "lib/backends/driver_stack/saved_views.h"
 #include "lib/foundation/base/lifetime.h"
 
@@ -49,7 +47,8 @@ class Feed {
         grace_(context.env.make_timer()),
         saving_(context.env.make_timer()) {
     Result<FollowerPtr> follower = follow([this](const Result<Snapshot<T>>& snapshot) {
-      snapshot.ok() ? on_snapshot(*snapshot) : on_error(snapshot.status());
+      snapshot.ok() ? on_snapshot(*snapshot)
+                    : on_error(snapshot.status(), base::is_outage(snapshot.status()));
     });
     error_ = follower.status();
     if (!follower.ok()) return;
@@ -104,13 +103,12 @@ class Feed {
   }
 
   void on_snapshot(const Snapshot<T>& snapshot) {
+    if (snapshot.is_unknown) return on_error(snapshot.stale, true);
     grace_->cancel();
-    causes_.note_success();
-    if (snapshot.is_partial) return on_partial(snapshot);
     known_.reset();
-    partial_.reset();
+    causes_.note_success();
     const bool live = snapshot.stale.ok();
-    if (live) updated_at_ = context_.env.clock().wall();
+    if (live || confirmed_at() == WallTime()) updated_at_ = context_.env.clock().wall();
     if (view_ && view_->value == snapshot.value && view_->meta.live == live &&
         bad_record_ == snapshot.bad_record && error_ == snapshot.stale)
       return;
@@ -121,29 +119,15 @@ class Feed {
     bad_record_ = snapshot.bad_record;
     error_ = snapshot.stale;
     tell({*view_, bad_record_});
-    if (!live) return tell({error_});
+    if (!live) tell({error_});
     if (!saved_name_.empty() && !std::exchange(unsaved_, true))
       saving_->start(kSaveInterval, [this] { save(); });
   }
 
-  void on_partial(const Snapshot<T>& snapshot) {
-    if (partial_ && partial_->value == snapshot.value && error_ == snapshot.stale) return;
-    save();
-    if (view_ && !partial_) known_ = last_known();
-    partial_ = snapshot;
-    error_ = snapshot.stale;
-    bad_record_ = {};
-    if (!view_ && !fell_back_) {
-      fall_back();
-    } else if (!loading_) {
-      show_known();
-    }
-    if (!loading_) tell({error_});
-  }
-
-  void on_error(const Status& cause) {
+  void on_error(const Status& cause, bool is_outage) {
     const bool is_news = causes_.note_failure(cause) || error_.code() != cause.code();
     error_ = cause;
+    is_outage_ = is_outage;
     if (view_ && view_->meta.live) {
       unsaved_ = !saved_name_.empty();  // with the time of the last contact
       save();
@@ -151,7 +135,7 @@ class Feed {
       tell({*view_});
     }
     if (cause.code() == Code::kPermissionDenied || cause.code() == Code::kUnauthenticated) forget();
-    if (base::is_outage(cause)) fall_back();
+    if (is_outage) fall_back();
     if (is_news && !loading_) tell({cause});
   }
 
@@ -160,56 +144,38 @@ class Feed {
     grace_->cancel();
     view_.reset();
     known_.reset();
-    partial_.reset();
     fell_back_ = true;
     if (!saved_name_.empty()) context_.files->remove(saved_name_);
   }
 
   void fall_back() {
     if (view_ || std::exchange(fell_back_, true)) return;
-    if (known_ || saved_name_.empty()) return show_known();
+    if (known_) {
+      view_ = std::exchange(known_, std::nullopt);
+      return tell({*view_});
+    }
+    if (saved_name_.empty()) return;
     loading_ = true;
     context_.files->load(saved_name_, lifetime_.guard([this](const Result<remote::KeptAnswer>& kept) {
       loading_ = false;
-      if (!view_ && (partial_ || error_.ok() || base::is_outage(error_))) {
-        if (kept.ok()) restore(*kept);
-        show_known();
-      }
+      if (!view_ && kept.ok() && (error_.ok() || is_outage_)) show_saved(*kept);
       if (!error_.ok()) tell({error_});
     }));
   }
 
-  void restore(const remote::KeptAnswer& kept) {
+  void show_saved(const remote::KeptAnswer& kept) {
     if constexpr (kCanBeSaved) {
       auto value = std::make_shared<T>();
       if (!decode_view(*kept.body, *value).ok()) return;
-      known_ =
+      view_ =
           View<T>{{.index = kept.index, .epoch = epoch_, .live = false, .as_of = kept.at}, std::move(value)};
+      tell({*view_});
     }
-  }
-
-  /// Shows the earlier view together with the partial snapshot, as far as they exist.
-  void show_known() {
-    std::optional<View<T>> view = known_;
-    if constexpr (std::is_same_v<T, Instances>) {
-      if (partial_ && (known_ || view_ || !partial_->value->empty())) {
-        if (view_ && partial_->index < view_->meta.index) ++epoch_;
-        view = View<T>{
-            {.index = partial_->index,
-             .epoch = epoch_,
-             .live = false,
-             .as_of = known_ ? known_->meta.as_of : context_.env.clock().wall()},
-            known_ ? std::make_shared<const T>(united(*partial_->value, *known_->value)) : partial_->value};
-      }
-    }
-    if (!view) return;
-    view_ = std::move(view);
-    tell({*view_});
   }
 
   void save() {
     if constexpr (kCanBeSaved) {
-      if (!std::exchange(unsaved_, false) || !view_ || !view_->meta.live || !bad_record_.ok()) return;
+      if (!std::exchange(unsaved_, false) || !view_ || (view_->meta.live && !bad_record_.ok())) return;
       auto body = std::make_shared<const std::string>(encode_view(*view_->value));
       if (body->size() > context_.max_saved_bytes) return context_.files->remove(saved_name_);
       context_.files->keep(saved_name_,
@@ -219,14 +185,14 @@ class Feed {
 
   const FeedContext& context_;
   const std::string saved_name_;
-  std::optional<View<T>> known_;        // an earlier view, until a complete snapshot replaces it
-  std::optional<Snapshot<T>> partial_;  // the latest snapshot, if it is partial
+  std::optional<View<T>> known_;
   std::optional<View<T>> view_;
   Status bad_record_;
   Status error_;  // why view_ is not current
   base::RetryState causes_;
   WallTime updated_at_{};
   std::uint64_t epoch_ = 1;
+  bool is_outage_ = false;  // error_ allows an earlier view
   bool fell_back_ = false;
   bool loading_ = false;  // error_ waits for the saved view
   bool unsaved_ = false;

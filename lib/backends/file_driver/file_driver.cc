@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -52,7 +53,9 @@ class FileDriver final : public Driver {
         : driver_(driver),
           service_(query.service),
           first_scan_(driver.request_scan()),
-          table_(driver.host_, query, std::move(emit)) {
+          emit_(std::move(emit)),
+          table_(driver.host_, query,
+                 [this](const Result<Snapshot<Instances>>& snapshot) { publish(snapshot); }) {
       driver_.followers_.insert(this);
     }
     ~ServiceFollower() override { driver_.followers_.erase(this); }
@@ -64,7 +67,7 @@ class FileDriver final : public Driver {
       if (!scan.error.ok()) return table_.fail(scan.error);
       Status outdated;  // a refused edit of a file that has the service
       Status refused;   // of any file
-      Status missing;   // why instances may be unknown
+      Mistakes mistakes;
       bool found = false;
       table_.begin_listing();
       for (const auto& [path, file] : scan.files) {
@@ -73,25 +76,41 @@ class FileDriver final : public Driver {
           refused = file.error;
         }
         if (!file.definitions) {
-          missing = with_code(Code::kUnavailable, file.error);
-        } else if (add(path, *file.definitions, missing)) {
+          mistakes[path] = with_code(Code::kUnavailable, file.error);
+        } else if (add(path, *file.definitions, mistakes)) {
           found = true;
           if (outdated.ok()) outdated = file.error;
         }
       }
-      if (!missing.ok()) return table_.commit(index, outdated.ok() ? missing : outdated, true);
+      const auto is_new = [&](const auto& mistake) { return !mistakes_.contains(mistake.first); };
+      in_doubt_ = !mistakes.empty() && (in_doubt_ || std::ranges::any_of(mistakes, is_new));
+      mistakes_ = std::move(mistakes);
+      if (!mistakes_.empty())
+        return table_.commit(index, outdated.ok() ? mistakes_.rbegin()->second : outdated);
       table_.commit(index, found ? outdated : refused);
     }
 
    private:
-    /// Returns whether the file has an instance. Sets `broken` for an invalid definition that may be one.
-    bool add(const std::string& path, const std::vector<Definition>& definitions, Status& broken) {
+    /// The files and definitions that have never been valid and may hide instances, by path and definition.
+    using Mistakes = std::map<std::string, Status>;
+
+    void publish(Result<Snapshot<Instances>> snapshot) {
+      if (snapshot.ok()) {
+        in_doubt_ = in_doubt_ && snapshot->value->empty();
+        snapshot->is_unknown = in_doubt_;
+      }
+      emit_(snapshot);
+    }
+
+    /// Returns whether the file has an instance.
+    bool add(const std::string& path, const std::vector<Definition>& definitions, Mistakes& mistakes) {
       bool found = false;
       for (const Definition& each : definitions) {
         if (!service_.empty() && !each.service.empty() && !base::equal_ignoring_case(each.service, service_))
           continue;
         if (!each.instance.ok()) {
-          broken = each.instance.status();
+          const Status broken = each.instance.status();
+          mistakes[path + '\0' + each.content] = broken;
           table_.set(broken.message(), {}, broken);
           continue;
         }
@@ -107,6 +126,9 @@ class FileDriver final : public Driver {
     const std::string service_;
     const std::uint64_t first_scan_;
     Index shown_ = 0;
+    Mistakes mistakes_;
+    bool in_doubt_ = false;  // there has been no instance since the latest mistake appeared
+    const Emit<Instances> emit_;
     InstanceTable table_;
   };
 
