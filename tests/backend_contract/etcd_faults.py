@@ -394,21 +394,29 @@ def verifies_working_watches_in_few_requests(folder):
     expect("none is listed again, or verified twice at one revision", requests[0] < 30 and requests[1] < 10, seen=requests)
 
 
+def cpu_ticks(actor):
+    return sum(map(int, pathlib.Path(f"/proc/{actor.process.pid}/stat").read_text().split()[13:15]))
+
+
 def a_large_watch_combines_changes(folder):
     etcd = Etcd(folder)
     writer, watcher = Actor(etcd.url), Actor(etcd.url)
-    for batch in range(100):
+    for batch in range(200):
         writer("commit", *(f"put:p/{batch}-{number}:x" for number in range(100)))
     watcher("watch_prefix", "all", "p/")
-    writer("put", "p/first", "x")
-    until("the watch runs", lambda: len(watcher.view("all")["value"]), 10001)
+    watcher("watch_key", "mark", "mark")
+    writer("put", "mark", "start")
+    until("the watches run", lambda: value_of(watcher, "mark"), "start")
     watcher.pause()
-    writer("begin_puts", "p/k", count=1000, size=1)
+    listing = cpu_ticks(watcher)
+    writer("begin_puts", "p/k", count=3000, size=1, timeout=120000)
     await_puts(writer)
+    writer("put", "mark", "end")
     watcher.resume()
-    until("the keys", lambda: len(watcher.view("all")["value"]), 11001)
-    views = watcher.ask("latest", "all")["views"]
-    expect("a backlog takes few views", views < 50, seen=views)
+    until("the backlog ends", lambda: value_of(watcher, "mark"), "end")
+    backlog = cpu_ticks(watcher) - listing
+    expect("it costs about as much as a listing", backlog < 3 * listing, seen=(backlog, listing))
+    until("the keys", lambda: len(watcher.view("all")["value"]), 23000)
 
 
 def outlives_a_restart_behind_an_authenticated_proxy(folder):
