@@ -32,6 +32,7 @@ AwsError read_aws_error(const std::string& body) {
 }
 
 bool is_transient_aws_error(const http1::ClientResponse& response) {
+  if (response.status < 400) return false;
   const std::string code = read_aws_error(response.body).code;
   return code.find("Throttl") != std::string::npos || code.starts_with("RequestTimeout") ||
          code == "RequestLimitExceeded" || code == "TooManyRequestsException" ||

@@ -17,7 +17,7 @@ bool should_retry(const Request& request, const Response& response) {
            response.status().code() == Code::kDeadlineExceeded;
   const int status = response->status;
   if (status == 408 || status == 429 || status == 500 || (status >= 502 && status <= 504)) return true;
-  return status >= 400 && request.is_transient != nullptr && request.is_transient(*response);
+  return request.is_transient != nullptr && request.is_transient(*response);
 }
 
 Duration retry_after(const Response& response) {
