@@ -27,9 +27,15 @@ std::string content_md5(std::string_view body) {
   return base::encode_base64(digest);
 }
 
+/// S3 sends white space while it works, which XML does not allow before the declaration.
+Result<Node> s3_document(const http1::ClientResponse& response) {
+  return read_xml(base::trim(response.body));
+}
+
 /// The <Error> element of a response; empty if it has none.
 Node s3_error(const http1::ClientResponse& response) {
-  Result<Node> document = read_xml(response.body);
+  if (response.status == 206) return {};  // the content of an object
+  Result<Node> document = s3_document(response);
   return document.ok() && document->name == "Error" ? *std::move(document) : Node();
 }
 
@@ -37,7 +43,13 @@ bool is_transient_s3_error(const http1::ClientResponse& response) {
   const Node error = s3_error(response);
   const std::string& code = error["Code"].text;
   return code == "RequestTimeout" || code == "OperationAborted" || code == "BadDigest" ||
-         code == "XAmzContentSHA256Mismatch";
+         code == "XAmzContentSHA256Mismatch" || code == "ConditionalRequestConflict" ||
+         code == "InternalError" || code == "ServiceUnavailable" || code == "SlowDown";
+}
+
+/// A result in XML may break off, or turn into an error, after status 200 was sent.
+bool is_transient_s3_result(const http1::ClientResponse& response) {
+  return (response.status == 200 && !s3_document(response).ok()) || is_transient_s3_error(response);
 }
 
 std::string s3_remedy(const http1::ClientResponse& response, const Node& error, const std::string& region,
@@ -54,6 +66,7 @@ std::string s3_remedy(const http1::ClientResponse& response, const Node& error, 
   if (code == "SignatureDoesNotMatch") return "check the secret access key";
   if (code == "RequestTimeTooSkewed") return "correct this host's clock";
   if (code == "ExpiredToken" || code == "InvalidToken") return "renew the credentials";
+  if (code == "InvalidObjectState") return "the object is in an archival storage class";
   if (code == "AccessDenied") return std::string("the credentials need the permission ") + permission;
   return code.empty() && response.status < 500 ? "check that the endpoint serves the S3 API" : "";
 }
@@ -67,19 +80,17 @@ Status s3_failure(const char* operation, const Response& response, const std::st
   if (const std::string remedy = s3_remedy(*response, error, region, permission); !remedy.empty())
     detail += detail.empty() ? remedy : " (" + remedy + ")";
   if (!error["Message"].text.empty()) detail += ": " + error["Message"].text;
-  return request_error(operation, response, detail);
+  const Status failure = request_error(operation, response, detail);
+  return {error["Code"].text == "NoSuchKey" ? Code::kNotFound : failure.code(), failure.message()};
 }
 
 /// The result of `operation`, whose root element is `root`.
 Result<Node> s3_result(const std::string& operation, std::string_view root,
                        const http1::ClientResponse& response) {
-  Result<Node> document = read_xml(response.body);
+  Result<Node> document = s3_document(response);
   if (document.ok() && document->name == root) return document;
-  // CompleteMultipartUpload may fail after it has sent status 200.
-  const Node error = s3_error(response);
-  return prefixed(operation, {Code::kUnavailable,
-                              error.empty() ? "unexpected response; check that the endpoint serves the S3 API"
-                                            : error["Code"].text + ": " + error["Message"].text});
+  return prefixed(operation,
+                  {Code::kUnavailable, "unexpected response; check that the endpoint serves the S3 API"});
 }
 
 /// The size of the whole object, if `response` holds a part of it that starts at `offset`.
@@ -154,26 +165,27 @@ Step S3Client::send(Call call, const OnResponse& next) {
   health::Url url = call.key.empty() ? url_ : with_path(url_, "/" + base::percent_encode(call.key, "/"));
   if (!call.query.empty()) url.target += "?" + call.query;
   Request request = make_request(call.method, url, kMaxPageBytes);
-  const auto mebibytes = static_cast<std::int64_t>((call.body.size() + call.extra_bytes) >> 20);
-  request.target.timeout = std::min(kTimeout + kTimeoutPerMib * mebibytes, kMaxTimeout);
+  const auto mebibytes = static_cast<std::int64_t>(call.body.size() >> 20);
+  request.target.timeout = std::min(kTimeout + kTimeoutPerMib * mebibytes + call.extra_time, kMaxTimeout);
   request.target.headers = std::move(call.headers);
   if (!call.body.empty()) request.target.headers.emplace_back("Content-MD5", content_md5(call.body));
   request.body = std::move(call.body);
   request.tls = tls_;
   request.proxies = lookup_.variables.proxies();
   request.max_attempts = aws_->max_attempts();
-  request.is_transient = is_transient_s3_error;
+  const bool returns_xml = call.key.empty() || request.target.method == "POST";
+  request.is_transient = returns_xml ? is_transient_s3_result : is_transient_s3_error;
   // S3 accepts a signature for fifteen minutes, which outlasts the default retries.
   sign_request(request.target, request.body, aws_->credentials, aws_->region, "s3", lookup_.clock.wall());
-  return lookup_.send(
-      request,
-      [this, operation = call.operation, permission = call.permission, tolerated = call.tolerated_error,
-       next](const Response& response) -> Step {
-        if (response.ok() && (response->status / 100 == 2 ||
-                              (tolerated != nullptr && s3_error(*response)["Code"].text == tolerated)))
-          return next(*response);
-        return s3_failure(operation, response, aws_->region, permission);
-      });
+  return lookup_.send(request,
+                      [this, operation = call.operation, permission = call.permission,
+                       tolerated = call.tolerated_errors, next](const Response& response) -> Step {
+                        const std::string code = response.ok() ? s3_error(*response)["Code"].text : "";
+                        if (response.ok() && ((response->status / 100 == 2 && code.empty()) ||
+                                              std::ranges::count(tolerated, code) > 0))
+                          return next(*response);
+                        return s3_failure(operation, response, aws_->region, permission);
+                      });
 }
 
 S3Client::Headers S3Client::new_object_headers() const {
@@ -185,9 +197,23 @@ S3Client::Headers S3Client::new_object_headers() const {
   return headers;
 }
 
+/// Repeats the call without the condition for storage that refuses it.
+Step S3Client::create_object(Call plain, const Next& next) {
+  Call conditional = plain;
+  conditional.headers.emplace_back("If-None-Match", "*");
+  conditional.tolerated_errors.insert(
+      conditional.tolerated_errors.end(),
+      {"PreconditionFailed", "NotImplemented", "InvalidArgument", "InvalidRequest"});
+  return call(std::move(conditional), [this, fallback = std::make_shared<Call>(std::move(plain)),
+                                       next](const http1::ClientResponse& response) {
+    if (response.status != 400 && response.status != 501) return next();
+    return call(std::move(*fallback), [next](const http1::ClientResponse&) { return next(); });
+  });
+}
+
 Step S3Client::put(const std::string& key, std::string content, const Next& next) {
-  return call({"PutObject", "s3:PutObject", "PUT", key, "", new_object_headers(), std::move(content)},
-              [next](const http1::ClientResponse&) { return next(); });
+  return create_object(
+      {"PutObject", "s3:PutObject", "PUT", key, "", new_object_headers(), std::move(content)}, next);
 }
 
 Step S3Client::begin_upload(S3Upload& upload, const Next& next) {
@@ -224,19 +250,17 @@ Step S3Client::complete_upload(const S3Upload& upload, const Next& next) {
              "</ETag></Part>";
   }
   parts += "</CompleteMultipartUpload>";
-  // Assembling many parts may take minutes.
-  return call({kOperation,
-               "s3:PutObject",
-               "POST",
-               upload.key,
-               "uploadId=" + base::percent_encode(upload.id),
-               {{"Content-Type", "application/xml"}},
-               std::move(parts),
-               upload.etags.size() * kReadBytes},
-              [next](const http1::ClientResponse& response) -> Step {
-                const Result<Node> result = s3_result(kOperation, "CompleteMultipartUploadResult", response);
-                return result.ok() ? next() : result.status();
-              });
+  // Assembling may take minutes. The upload no longer exists if an earlier try has completed it.
+  return create_object({kOperation,
+                        "s3:PutObject",
+                        "POST",
+                        upload.key,
+                        "uploadId=" + base::percent_encode(upload.id),
+                        {{"Content-Type", "application/xml"}},
+                        std::move(parts),
+                        kMaxTimeout,
+                        {"NoSuchUpload"}},
+                       next);
 }
 
 Step S3Client::abort_upload(const S3Upload& upload, const Next& next) {
@@ -245,7 +269,7 @@ Step S3Client::abort_upload(const S3Upload& upload, const Next& next) {
                .method = "DELETE",
                .key = upload.key,
                .query = "uploadId=" + base::percent_encode(upload.id),
-               .tolerated_error = "NoSuchUpload"},
+               .tolerated_errors = {"NoSuchUpload"}},
               [next](const http1::ClientResponse&) { return next(); });
 }
 
@@ -270,8 +294,20 @@ Step S3Client::read_from(std::uint64_t offset, const std::string& key, const Tak
   static constexpr const char* kOperation = "GetObject";
   const std::string range = "bytes=" + std::to_string(offset) + "-" + std::to_string(offset + kReadBytes - 1);
   return call(
-      {kOperation, "s3:GetObject", "GET", key, "", {{"Range", range}}, "", kReadBytes},
+      {kOperation,
+       "s3:GetObject",
+       "GET",
+       key,
+       "",
+       {{"Range", range}},
+       "",
+       kTimeoutPerMib * static_cast<int>(kReadBytes >> 20),
+       {"InvalidRange"}},
       [this, offset, key, take, next](const http1::ClientResponse& response) -> Step {
+        if (response.status == 416 && offset == 0) {  // an empty object has no range
+          const Status status = take("", true);
+          return status.ok() ? next() : status;
+        }
         const std::optional<std::uint64_t> size = s3_object_size(response, offset);
         if (!size)
           return prefixed(kOperation, {Code::kUnavailable, "the response is not the requested range"});
@@ -310,7 +346,7 @@ Step S3Client::remove(const std::string& key, const Next& next) {
                .permission = "s3:DeleteObject",
                .method = "DELETE",
                .key = key,
-               .tolerated_error = "NoSuchKey"},
+               .tolerated_errors = {"NoSuchKey"}},
               [next](const http1::ClientResponse&) { return next(); });
 }
 

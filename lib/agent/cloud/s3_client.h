@@ -48,6 +48,8 @@ class S3Client {
   S3Client(const S3Client&) = delete;
   S3Client& operator=(const S3Client&) = delete;
 
+  /// put() and complete_upload() do not replace an object, if the storage has conditional writes. That is no
+  /// error, since a try whose response was lost may have created it: read the object to learn the outcome.
   Step put(const std::string& key, std::string content, const Next& next);
   /// Sets `upload.id`. `upload` must outlive the steps, here and below.
   Step begin_upload(S3Upload& upload, const Next& next);
@@ -58,7 +60,7 @@ class S3Client {
   /// Passes on the first page of unfinished uploads whose keys start with `prefix`.
   Step list_uploads(const std::string& prefix, const std::function<Step(std::vector<S3Upload>)>& next);
 
-  /// Passes an object to `take` in pieces; an error of `take` ends the chain.
+  /// Passes an object to `take` in pieces; an error of `take` ends the chain. kNotFound.
   using Take = std::function<Status(std::string_view piece, bool last)>;
   Step read(const std::string& key, const Take& take, const Next& next) {
     return read_from(0, key, take, next);
@@ -84,11 +86,12 @@ class S3Client {
     std::string key{}, query{};  ///< the query is canonical, see sign_request()
     Headers headers{};
     std::string body{};
-    std::size_t extra_bytes = 0;  ///< that the server handles besides the body, for the timeout
-    const char* tolerated_error = nullptr;
+    Duration extra_time{};  ///< for the server's work besides receiving the body
+    std::vector<std::string_view> tolerated_errors{};
   };
 
   Step call(Call call, const OnResponse& next);
+  Step create_object(Call plain, const Next& next);
   Step authenticate(const Next& next);
   Step send(Call call, const OnResponse& next);
   Headers new_object_headers() const;
