@@ -1,12 +1,10 @@
-// Backups in an S3 bucket. S3 cannot rename, so an object is verified under its final name, and deleted if
-// that fails.
+// Backups in an S3 bucket. S3 cannot rename, so an object is verified under its final name.
 
+#include <chrono>
 #include <optional>
-#include <set>
 #include <utility>
 
 #include "lib/agent/cloud/s3_client.h"
-#include "lib/cluster/raft/snapshot.h"
 #include "lib/foundation/base/digest.h"
 #include "lib/node/backup_store.h"
 
@@ -39,21 +37,25 @@ class BucketStore final : public BackupStore {
     client_.emplace(settings_, variables_, env_);  // so that changed credentials and files take effect
     const auto take = [this, &found](const std::string& key) {
       std::optional<BackupName> name = own_name(key);
-      if (name && !unverified_.contains(key)) found.push_back(*std::move(name));
+      if (name) found.push_back(*std::move(name));
     };
     return client_->list(folder_ + names_.prefix(), take, finished);
   }
 
-  cloud::Step verify(const std::string& name) override { return read_back(folder_ + name, "", finished); }
+  cloud::Step verify(const std::string& name, BackupFacts& facts) override {
+    return read_back(folder_ + name, facts, finished);
+  }
   cloud::Step remove(const std::string& name) override { return client_->remove(folder_ + name, finished); }
 
-  cloud::Step append(const std::string& name, std::string_view piece, bool last) override {
+  cloud::Step append(const std::string& name, const std::string& /*origin*/, std::string_view piece,
+                     bool last) override {
     if (!transfer_) transfer_.emplace().upload.key = folder_ + name;
     transfer_->digest.add(piece);
     transfer_->buffer += piece;
     if (!last) return transfer_->buffer.size() < part_bytes() ? Status() : send_part(finished);
+    sent_key_ = transfer_->upload.key;
+    sent_sha256_ = transfer_->digest.finish();
     if (transfer_->upload.id.empty()) {
-      unverified_.insert(transfer_->upload.key);
       return client_->put(transfer_->upload.key, std::move(transfer_->buffer),
                           [this] { return verify_new(); });
     }
@@ -61,23 +63,27 @@ class BucketStore final : public BackupStore {
   }
 
   cloud::Step discard() override {
-    may_have_uploads_ = true;  // also one whose ID never arrived
+    interrupted_at_ = env_.clock().wall();  // there may be an upload whose ID never arrived
     std::vector<cloud::S3Upload> uploads;
     if (transfer_ && !transfer_->upload.id.empty()) uploads.push_back(transfer_->upload);
     transfer_.reset();
-    return abort_uploads(std::move(uploads), [this] { return remove_unverified(finished); });
+    return abort_uploads(std::move(uploads), finished);
   }
 
   cloud::Step remove_leftovers() override {
-    return remove_unverified([this]() -> cloud::Step {
-      if (!may_have_uploads_) return Status();
-      return client_->list_uploads(folder_ + names_.prefix(), [this](std::vector<cloud::S3Upload> uploads) {
-        std::erase_if(uploads, [this](const cloud::S3Upload& upload) { return !own_name(upload.key); });
-        // After finding any, look again next time: the listing may have had more pages.
-        may_have_uploads_ = !uploads.empty();
-        return abort_uploads(std::move(uploads), finished);
-      });
-    });
+    if (!interrupted_at_) return Status();
+    const auto until = static_cast<std::uint64_t>(std::chrono::system_clock::to_time_t(*interrupted_at_));
+    return client_->list_uploads(folder_ + names_.prefix(),
+                                 [this, until](std::vector<cloud::S3Upload> uploads) {
+                                   std::erase_if(uploads, [&](const cloud::S3Upload& upload) {
+                                     const std::optional<BackupName> name = own_name(upload.key);
+                                     return !name || name->unix_seconds > until;
+                                   });
+                                   // After finding any, look again next time: the listing may have had more
+                                   // pages.
+                                   if (uploads.empty()) interrupted_at_.reset();
+                                   return abort_uploads(std::move(uploads), finished);
+                                 });
   }
 
   Status redact(const Status& outcome) const override { return client_ ? client_->redact(outcome) : outcome; }
@@ -89,6 +95,7 @@ class BucketStore final : public BackupStore {
     cloud::S3Upload upload;  ///< without an ID while the archive fits into one request
     std::string buffer;
     base::Sha256 digest;
+    BackupFacts facts;
   };
 
   static cloud::Step finished() { return Status(); }
@@ -113,30 +120,26 @@ class BucketStore final : public BackupStore {
   }
 
   cloud::Step complete() {
-    unverified_.insert(transfer_->upload.key);
-    return client_->complete_upload(transfer_->upload, [this] {
-      transfer_->upload.id.clear();
-      return verify_new();
-    });
+    return client_->complete_upload(transfer_->upload, [this] { return verify_new(); });
   }
 
   cloud::Step verify_new() {
-    return read_back(transfer_->upload.key, transfer_->digest.finish(), [this] {
-      unverified_.erase(transfer_->upload.key);
+    return read_back(transfer_->upload.key, transfer_->facts, [this] {
       transfer_.reset();
       return finished();
     });
   }
 
-  /// Verifies an archive's own checksums and, unless `sha256` is empty, that it is the one that was sent.
-  cloud::Step read_back(const std::string& key, const std::string& sha256, const Next& next) {
-    const auto take = [sha256, verifier = std::make_shared<raft::ArchiveVerifier>(),
+  /// Verifies an archive's own checksums and, for the latest upload, that it is the one that was sent.
+  cloud::Step read_back(const std::string& key, BackupFacts& facts, const Next& next) {
+    const std::string sha256 = key == sent_key_ ? sent_sha256_ : "";
+    const auto take = [sha256, inspector = std::make_shared<BackupInspector>(facts),
                        digest = std::make_shared<base::Sha256>()](std::string_view piece, bool last) {
       digest->add(piece);
-      Status status = verifier->add(piece, last);
+      Status status = inspector->add(piece, last);
       if (status.ok() && last && !sha256.empty() && digest->finish() != sha256)
-        status = {Code::kDataLoss, "it differs from what was uploaded"};
-      return status.ok() ? status : cloud::prefixed("the stored archive is damaged", status);
+        status = {Code::kConflict, "the stored archive differs from what was uploaded"};
+      return status;
     };
     return client_->read(key, take, next);
   }
@@ -149,16 +152,6 @@ class BucketStore final : public BackupStore {
         upload, [this, uploads = std::move(uploads), next] { return abort_uploads(uploads, next); });
   }
 
-  cloud::Step remove_unverified(const Next& next) {
-    constexpr std::size_t kMaxRemembered = 1000;  // beyond that, retention removes them in their turn
-    if (unverified_.size() > kMaxRemembered) unverified_.erase(unverified_.begin());
-    if (unverified_.empty()) return next();
-    return client_->remove(*unverified_.begin(), [this, next] {
-      unverified_.erase(unverified_.begin());
-      return remove_unverified(next);
-    });
-  }
-
   env::Env& env_;
   const cloud::S3Settings settings_;
   std::string folder_;
@@ -166,8 +159,9 @@ class BucketStore final : public BackupStore {
   const cloud::Variables variables_;
   std::optional<cloud::S3Client> client_;
   std::optional<Transfer> transfer_;
-  std::set<std::string> unverified_;  ///< keys that may exist and are no backups
-  bool may_have_uploads_ = true;
+  std::string sent_key_, sent_sha256_;  ///< of the latest upload
+  /// The start or the last failure, while uploads may be left from it. Later ones are another cluster's.
+  std::optional<std::chrono::system_clock::time_point> interrupted_at_ = env_.clock().wall();
 };
 
 }  // namespace

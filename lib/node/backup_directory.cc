@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "lib/cluster/raft/snapshot.h"
 #include "lib/cluster/raft/spool.h"
 #include "lib/node/backup_store.h"
 
@@ -15,15 +14,12 @@ class DirectoryStore final : public BackupStore {
                  const std::atomic<bool>& stopping)
       : files_(files), directory_(std::move(directory)), names_(names), stopping_(stopping) {}
 
-  Status prepare() override {
-    const Status made = files_.make_directory(directory_);
-    return made.ok() ? made : cloud::prefixed(setting(), made);
-  }
   std::string_view setting() const override { return "snapshot_dir"; }
   std::string locate(const std::string& name) const override { return directory_ + "/" + name; }
 
   cloud::Step list(std::vector<BackupName>& found) override {
     const Result<std::vector<std::string>> entries = files_.list(directory_);
+    if (entries.status().code() == Code::kNotFound) return files_.make_directory(directory_);
     if (!entries.ok()) return entries.status();
     for (const std::string& entry : *entries) {
       if (std::optional<BackupName> name = names_.parse(entry)) found.push_back(*std::move(name));
@@ -31,9 +27,9 @@ class DirectoryStore final : public BackupStore {
     return Status();
   }
 
-  cloud::Step verify(const std::string& name) override {
+  cloud::Step verify(const std::string& name, BackupFacts& facts) override {
     const auto file = files_.open(locate(name), env::Files::Access::kRead);
-    return file.ok() ? verify_file(**file) : file.status();
+    return file.ok() ? verify_file(**file, facts) : file.status();
   }
 
   cloud::Step remove(const std::string& name) override {
@@ -41,9 +37,11 @@ class DirectoryStore final : public BackupStore {
     return removed.code() == Code::kNotFound ? Status() : removed;
   }
 
-  cloud::Step append(const std::string& name, std::string_view piece, bool last) override {
+  cloud::Step append(const std::string& name, const std::string& origin, std::string_view piece,
+                     bool last) override {
     if (!file_) {
-      auto opened = files_.open(locate(names_.unfinished()), env::Files::Access::kWrite);
+      unfinished_ = names_.unfinished(origin);
+      auto opened = files_.open(locate(unfinished_), env::Files::Access::kWrite);
       if (!opened.ok()) return opened.status();
       file_ = *std::move(opened);
       if (Status status = file_->truncate(0); !status.ok()) return status;
@@ -54,28 +52,33 @@ class DirectoryStore final : public BackupStore {
       return status;
     }
     if (status.ok()) status = file_->sync();
-    if (status.ok()) status = verify_file(*file_);
-    if (status.ok()) status = files_.rename(locate(names_.unfinished()), locate(name));
+    BackupFacts facts;
+    if (status.ok()) status = verify_file(*file_, facts);
+    if (status.ok() &&
+        files_.open(locate(name), env::Files::Access::kRead).status().code() != Code::kNotFound)
+      status = {Code::kConflict, name + " exists"};
+    if (status.ok()) status = files_.rename(locate(unfinished_), locate(name));
     file_.reset();
     return status;
   }
 
   cloud::Step discard() override {
     file_.reset();
-    return remove(names_.unfinished());
+    return unfinished_.empty() ? Status() : remove(unfinished_);
   }
 
   /// Each backup overwrites the one unfinished file.
   cloud::Step remove_leftovers() override { return Status(); }
 
  private:
-  Status verify_file(const env::File& file) const {
+  Status verify_file(const env::File& file, BackupFacts& facts) const {
     const base::ChunkSource chunks = raft::read_chunks(file, file.size());
-    raft::ArchiveVerifier verifier;
+    BackupInspector inspector(facts);
     while (!stopping_) {
       const Result<std::string_view> chunk = chunks();
       if (!chunk.ok()) return chunk.status();
-      if (Status status = verifier.add(*chunk, chunk->empty()); !status.ok() || chunk->empty()) return status;
+      if (Status status = inspector.add(*chunk, chunk->empty()); !status.ok() || chunk->empty())
+        return status;
     }
     return {Code::kCancelled, "the agent is stopping"};
   }
@@ -84,6 +87,7 @@ class DirectoryStore final : public BackupStore {
   const std::string directory_;
   const BackupNames& names_;
   const std::atomic<bool>& stopping_;
+  std::string unfinished_;  ///< the name of `file_`
   std::unique_ptr<env::File> file_;
 };
 

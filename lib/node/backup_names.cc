@@ -20,7 +20,9 @@ BackupName BackupNames::at(std::uint64_t unix_seconds) const {
   return {unix_seconds, prefix_ + std::to_string(unix_seconds) + suffix_ + kBackupExtension, true};
 }
 
-std::string BackupNames::unfinished() const { return prefix_ + "unfinished" + suffix_ + ".tmp"; }
+std::string BackupNames::unfinished(const std::string& origin) const {
+  return prefix_ + "unfinished-" + origin + suffix_ + ".tmp";
+}
 
 std::optional<BackupName> BackupNames::parse(std::string_view text) const {
   if (!text.starts_with(prefix_)) return std::nullopt;

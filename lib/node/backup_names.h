@@ -27,8 +27,8 @@ class BackupNames {
   const std::string& prefix() const noexcept { return prefix_; }
   BackupName at(std::uint64_t unix_seconds) const;
   /// A name for the file that is being written, which parse() does not accept.
-  std::string unfinished() const;
-  /// Nothing unless `text` names a backup of this agent, or one of this datacenter without a node name.
+  std::string unfinished(const std::string& origin) const;
+  /// Nothing unless `text` names a backup of this datacenter with this agent's node name or none.
   std::optional<BackupName> parse(std::string_view text) const;
 
  private:

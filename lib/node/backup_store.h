@@ -8,6 +8,7 @@
 
 #include "lib/agent/cloud/lookup.h"
 #include "lib/agent/cloud/s3_settings.h"
+#include "lib/node/backup_index.h"
 #include "lib/node/backup_names.h"
 
 namespace discovery::node {
@@ -19,23 +20,24 @@ class BackupStore {
  public:
   virtual ~BackupStore() = default;
 
-  /// Checks what can be checked without the network. Errors name the setting. Threads: the loop's, at start.
-  virtual Status prepare() = 0;
+  /// Checks the settings, but not the storage. Errors name the setting. Threads: the loop's, at start.
+  virtual Status prepare() { return {}; }
   /// The configuration key of this kind of store. Threads: any.
   virtual std::string_view setting() const = 0;
   /// The path or URL of a backup, for messages. Threads: any.
   virtual std::string locate(const std::string& name) const = 0;
 
-  /// Finds the backups that this agent may delete. It is the first operation of each attempt.
+  /// Finds the backups with this agent's names. It is the first operation of each attempt.
   virtual cloud::Step list(std::vector<BackupName>& found) = 0;
-  /// Reads a backup and verifies its checksums.
-  virtual cloud::Step verify(const std::string& name) = 0;
+  /// Reads a backup and verifies its checksums. kDataLoss: it is damaged; kNotFound.
+  virtual cloud::Step verify(const std::string& name, BackupFacts& facts) = 0;
   virtual cloud::Step remove(const std::string& name) = 0;
 
   /// Adds a piece to the new backup `name`. With the `last` one, the backup is stored, read back and
-  /// verified.
-  virtual cloud::Step append(const std::string& name, std::string_view piece, bool last) = 0;
-  /// Removes what a new backup has left, after any failure.
+  /// verified. kConflict: another archive has that name, and stays. After other errors it may be stored.
+  virtual cloud::Step append(const std::string& name, const std::string& origin, std::string_view piece,
+                             bool last) = 0;
+  /// Removes the unfinished parts of a new backup after any failure, but no stored archive.
   virtual cloud::Step discard() = 0;
   /// Removes what a crash or a failed discard() has left.
   virtual cloud::Step remove_leftovers() = 0;

@@ -3,11 +3,13 @@
 Run it with backups.sh [CASE...]. All servers listen on loopback in a network namespace of the test's own.
 """
 
+import gzip
 import http.server
 import json
 import os
 import pathlib
 import re
+import shutil
 import signal
 import ssl
 import subprocess
@@ -182,6 +184,10 @@ def retention(bucket):
     eventually("backups from before the data directory stay", lambda: stored_keys() == {*foreign, *earlier, *newest(2)})
     server.kill(signal.SIGTERM)
     pathlib.Path("rotating/backup-epoch").write_text("1")
+    pathlib.Path("rotating/backup-index").unlink()  # as after an upgrade
+    foreign.append(earlier.pop())
+    for key in earlier:
+        bucket.write(key, bucket.read(newest(1)[0]))
     server = Server("rotating", node="n+1", snapshot_s3=target, snapshot_retain=2)
     server.await_backups(2)
     eventually("only this server's old backups are deleted", lambda: stored_keys() == {*foreign, *newest(2)})
@@ -242,7 +248,7 @@ def multipart(bucket):
 
     for fault, error in ((lambda _, path, __: "partNumber=2" in path and s3_error(400, "EntityTooLarge"), "UploadPart: HTTP 400"),
                          (lambda method, path, _: method == "POST" and "uploadId" in path and s3_error(200, "InternalError"),
-                          "CompleteMultipartUpload: InternalError")):
+                          "CompleteMultipartUpload: HTTP 200: InternalError")):
         proxy.fault = fault
         server.await_failures(1)
         server.await_log(error)
@@ -258,7 +264,7 @@ def faulty_storage(bucket):
     proxy = Proxy(bucket)
     server = Server("faulty", snapshot_s3=bucket.settings(endpoint=proxy.endpoint, key_prefix="faulty"), snapshot_retain=1)
     server.await_backups()
-    earlier = bucket.read(bucket.keys("faulty/")[-1])
+    earlier = server.ask("GET", "/v1/snapshot").body
 
     busy = iter([s3_error(503, "SlowDown")] * 2)
     proxy.fault = lambda method, *_: method == "PUT" and next(busy, None)
@@ -278,7 +284,9 @@ def faulty_storage(bucket):
         good, succeeded = server.saved()[-1].removeprefix("s3://backups/"), server.metric("last_success")
         server.await_failures(1)
         expect("the cause is logged", error in server.log.read_text(), seen=error)
-        until("the good backup stays, and the bad one goes", lambda: bucket.keys("faulty/"), [good])
+        if on_read is flip:
+            until("the good backup stays, and the damaged one goes", lambda: bucket.keys("faulty/"), [good])
+        expect("the good backup stays", good in bucket.keys("faulty/"))
         expect("the last success", server.metric("last_success"), succeeded)
 
     proxy.fault = lambda method, *_: method == "DELETE" and s3_error(403, "AccessDenied")
@@ -287,6 +295,117 @@ def faulty_storage(bucket):
     proxy.fault = None
     server.await_backups()
     until("retention catches up", lambda: len(bucket.keys("faulty/")), 1)
+
+
+def unknown_outcomes(bucket):
+    proxy = Proxy(bucket)
+    proxy.fault = lambda method, path, _: reads_object(method, path) and s3_error(503, "SlowDown")
+    server = Server("unsure", snapshot_s3=bucket.settings(endpoint=proxy.endpoint, key_prefix="unsure"), snapshot_interval="1h")
+    server.await_log("failed to save")
+    keys = bucket.keys("unsure/")
+    expect("an upload that cannot be read back stays", len(keys), 1)
+    proxy.fault = None
+    until("it counts once it is read", lambda: server.metric("last_success"), time_of(keys[0]), within=90)
+    expect("it is not uploaded again", bucket.keys("unsure/"), keys)
+
+
+def answers_to_writes(bucket):
+    def lost(forward):
+        forward()
+        return s3_error(500, "InternalError")
+
+    def padded(forward):
+        status, headers, body = forward()
+        return status, headers, b" \n " + body
+
+    def check(name, answers):
+        proxy, remaining = Proxy(bucket), list(answers)
+
+        def fault(method, path, forward):
+            creates = (method == "PUT" and path.endswith(".snap")) or (method == "POST" and "uploadId" in path)
+            return creates and remaining and remaining.pop(0)(forward)
+
+        proxy.fault = fault
+        server = Server("writer", snapshot_s3=bucket.settings(endpoint=proxy.endpoint, key_prefix=name), snapshot_interval="1h")
+        server.await_log(f"saved a snapshot to s3://backups/{name}/")
+        expect(name, (remaining, server.metric("failures"), len(bucket.keys(f"{name}/"))), ([], 0, 1))
+        server.kill()
+
+    check("lost-put", [lost])
+    server = Server("writer")
+    server.fill(6)
+    server.kill()
+    check("late-errors", [lambda _: s3_error(200, "InternalError"), lambda _: (200, {}, b"  "), padded])
+    check("lost-completion", [lost, lambda _: s3_error(404, "NoSuchUpload")])
+    check("unconditional", [lambda _: s3_error(501, "NotImplemented")])
+
+
+def shared_target(bucket):
+    for kind, target, stored in (("dir", "shared", lambda: [str(path) for path in pathlib.Path("shared").glob("*.snap")]),
+                                 ("s3", bucket.settings(key_prefix="shared"),
+                                  lambda: [f"s3://backups/{key}" for key in bucket.keys("shared/")])):
+        survivor, lost = (Server(f"{kind}-{at}", snapshot_retain=2, **{f"snapshot_{kind}": target}) for at in range(2))
+        eventually("both save", lambda a=survivor, b=lost: a.change() and b.change() and len(b.saved()) >= 3, 60, 0.2)
+        lost.kill()
+        survivor.await_backups(4)
+        expect("the lost cluster's last backup stays", lost.saved()[-1] in stored())
+        expect("no name is used twice", set(lost.saved()) & set(survivor.saved()), set())
+        until("own backups expire", lambda server=survivor, stored=stored: len(set(stored()) & set(server.saved())), 2)
+        survivor.await_log("give each cluster its own target")
+        archive = survivor.ask("GET", "/v1/snapshot").body
+        survivor.kill()
+
+    proxy, taken = Proxy(bucket), []
+
+    def take_name(method, path, _):
+        if method == "PUT" and not taken:
+            taken.append(path.removeprefix("/backups/"))
+            bucket.write(taken[0], archive)
+
+    proxy.fault = take_name
+    Server("late", snapshot_s3=bucket.settings(endpoint=proxy.endpoint, key_prefix="race"), snapshot_retain=1).await_backups(2)
+    expect("an archive that appears after the listing is not replaced", bucket.read(taken[0]) == archive)
+
+
+def small_disk(_):
+    os.mkdir("small")
+    run("mount", "-t", "tmpfs", "-o", "size=96m", "tmpfs", "small")
+    server = Server("small", snapshot_dir="small/backups")
+    server.fill(4)
+    for _ in range(24):
+        server.await_backups()
+    server.fill(4)
+    expect("failures", server.metric("failures"), 0)
+    expect("a quarter of the disk is free", shutil.disk_usage("small").free > 24 * MIB)
+    server.kill()
+    server = Server("small", snapshot_dir="small/backups", snapshot_interval="1h")
+    eventually("the schedule resumes", lambda: server.metric("last_success") > 0, 60)
+    pathlib.Path("small/other").write_bytes(bytes(shutil.disk_usage("small").free - 16 * MIB))
+    eventually("space is also freed between backups", lambda: shutil.disk_usage("small").free > 24 * MIB, 60)
+    server.kill()
+    run("umount", "small")
+
+
+def blocked_directory(_):
+    pathlib.Path("blocker").touch()
+    server = Server("blocked", snapshot_dir="blocker/backups")
+    server.await_log("failed to save a snapshot to snapshot_dir")
+    os.remove("blocker")
+    server.await_backups()
+    server.kill()
+    pathlib.Path("blocked/backup-epoch").write_text("damaged")
+    Server("blocked", snapshot_dir="blocker/backups").await_backups()
+
+
+def rebuild(_):
+    old = Server("old")
+    old.put("/v1/kv/color", "blue")
+    old.cli("snapshot", "save", "old.snap")
+    server = Server("rebuilt", snapshot_dir="backups", snapshot_interval="1h")
+    server.await_log("saved a snapshot")
+    server.cli("snapshot", "restore", "old.snap")
+    until("a backup follows the restore", lambda: len(server.saved()), 2)
+    expect("it has the restored state", b"blue" in gzip.decompress(pathlib.Path(server.saved()[1]).read_bytes()))
 
 
 def refusals(bucket):
@@ -342,7 +461,8 @@ def transports(bucket):
 
 def main():
     cases = {case.__name__: case for case in (settings, directory, retention, restart_and_restore, multipart, faulty_storage,
-                                              refusals, transports)}
+                                              unknown_outcomes, answers_to_writes, shared_target, small_disk,
+                                              blocked_directory, rebuild, refusals, transports)}
     enter_own_namespaces()
     os.environ["MOTO_S3_DEFAULT_MAX_KEYS"] = "5"  # so that listings have pages
     with workspace() as folder:

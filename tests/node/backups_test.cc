@@ -15,27 +15,46 @@ namespace {
 
 constexpr std::size_t kRetainedBackups = 30;
 
+std::string backup_of(const std::string& cluster_id, const std::string& node_id) {
+  raft::SnapshotMeta meta;
+  meta.cluster_id = cluster_id;
+  meta.servers = {{0, node_id, "10.0.0.1:8300"}};
+  return *raft::make_archive(meta, {}, [](const raft::StateSink& sink) { return sink("state"); });
+}
+
 /// A directory, and a state that changes before each backup unless it is `idle`.
 struct BackupSite {
   env::Simulation world{1};
   env::SimEnv& machine = world.add_env("one");
   metrics::Registry registry{machine.clock(), {}};
-  std::string archive =
-      *raft::make_archive({}, {}, [](const raft::StateSink& sink) { return sink("state"); });
+  std::uint64_t restores = 0;
+  std::optional<BackupDisk> empty_disk;
   Index index = 1;
-  bool idle = false, known_leader = true;
+  bool idle = false, known_leader = true, truncated = false;
   Status confirmation;
   agent::Config config;
 
-  std::unique_ptr<Backups> start(const std::string& name) {
-    const auto save = [this](bool stale) -> Async<model::SavedState> {
+  std::unique_ptr<Backups> start(const std::string& name, const std::string& cluster_id = "",
+                                 const std::string& node_id = "id") {
+    const auto save = [this,
+                       archive = backup_of(cluster_id, node_id)](bool stale) -> Async<model::SavedState> {
       if (!stale && !confirmation.ok()) return confirmation;
-      return model::SavedState{archive, idle ? index : ++index, nullptr, known_leader};
+      return model::SavedState{archive.substr(0, archive.size() - (truncated ? 1 : 0)),
+                               idle ? index : ++index, nullptr, known_leader};
     };
     config.snapshot_dir = "/b";
     config.datacenter = "dc1";
     config.node_name = name;
-    auto backups = std::make_unique<Backups>(machine, registry, config, save);
+    REQUIRE(machine.files().make_directory("/b").ok());
+    const auto disk = [this] {
+      std::optional<BackupDisk> left = empty_disk;
+      if (left) left->free_bytes -= std::min(left->free_bytes, names().size() * backup_of("", "id").size());
+      return left;
+    };
+    auto backups =
+        std::make_unique<Backups>(machine, registry, config,
+                                  BackupSource{node_id, [cluster_id] { return cluster_id; }, save,
+                                               [this]() -> Async<std::uint64_t> { return restores; }, disk});
     REQUIRE(backups->load_epoch().ok());
     REQUIRE(backups->start().ok());
     return backups;
@@ -55,7 +74,7 @@ TEST_CASE("servers that share a directory rotate their own backups and those wit
   const auto first = site.start("a"), second = site.start("1-a");
   for (const char* name :
        {"discovery-dc1-1600000000.snap", "discovery-dc1-east-1600000000.snap", "notes.snap"})
-    REQUIRE(site.machine.files().replace(std::string("/b/") + name, "old").ok());
+    REQUIRE(site.machine.files().replace(std::string("/b/") + name, backup_of("", "id")).ok());
   site.world.run_for(28h + 10min);
   CHECK(site.count("dc1-1600000000.snap") == 1);
   site.world.run_for(5h);
@@ -68,9 +87,10 @@ TEST_CASE("backups with a future date are rotated out first, and count as no suc
   BackupSite site;
   const auto backups = site.start("a");
   for (std::size_t i = 0; i < kRetainedBackups; ++i)
-    REQUIRE(site.machine.files()
-                .replace("/b/discovery-dc1-" + std::to_string(9'000'000'000 + i) + ".snap", "")
-                .ok());
+    REQUIRE(
+        site.machine.files()
+            .replace("/b/discovery-dc1-" + std::to_string(9'000'000'000 + i) + ".snap", backup_of("", "id"))
+            .ok());
   site.world.run_for(2h + 1min);
   CHECK(site.count("-a.snap") == 3);
   CHECK(site.names().size() == kRetainedBackups);
@@ -89,7 +109,7 @@ TEST_CASE("an incomplete archive replaces no backup and is no success", "[node][
   const std::vector<std::string> good = site.names();
   const double succeeded = site.last_success();
   CHECK(succeeded > 1.7e9);
-  site.archive.pop_back();
+  site.truncated = true;
   site.world.run_for(3h);
   CHECK(site.names() == good);
   CHECK(site.last_success() == succeeded);
@@ -173,7 +193,7 @@ TEST_CASE("a server that has lost its state keeps the earlier backups", "[node][
     site.config.data_dir = "/data";
     site.config.snapshot_dir.clear();
     REQUIRE(disk.make_directory("/data/raft").ok());
-    REQUIRE(Backups(site.machine, site.registry, site.config, nullptr).load_epoch().ok());
+    REQUIRE(Backups(site.machine, site.registry, site.config, {}).load_epoch().ok());
     REQUIRE(disk.replace("/data/raft/log", "entries").ok());
   }
   backups = site.start("a");
@@ -194,6 +214,110 @@ TEST_CASE("a lower retention applies even if no new backup succeeds", "[node][ba
   backups = site.start("a");
   site.world.run_for(2h);
   CHECK(site.names() == std::vector{newest});
+}
+
+TEST_CASE("clusters with equal names neither delete nor overwrite each other's backups", "[node][backups]") {
+  const auto [first_id, second_id, second_node] = GENERATE(table<std::string, std::string, std::string>(
+      {{"c1", "c2", "id"}, {"", "", "other"}, {"c1", "", "other"}}));
+  BackupSite site;
+  site.config.snapshot_interval = 1min;
+  site.config.snapshot_retain = 2;
+  auto first = site.start("a", first_id), second = site.start("a", second_id, second_node);
+  site.world.run_for(210s);
+  CHECK(site.names().size() == 4);
+  first.reset();
+  second = site.start("a", second_id, second_node);
+  site.world.run_for(5min);
+  std::vector<std::string> stored;
+  for (const std::string& name : site.names())
+    stored.push_back(*site.machine.files().read("/b/" + name, std::string::npos));
+  CHECK(std::ranges::count(stored, backup_of(first_id, "id")) == 2);
+  CHECK(stored.size() == 4);
+  CHECK(site.failures() == 0);
+}
+
+TEST_CASE("backups expire after the cluster gets an ID, but not after it changes", "[node][backups]") {
+  BackupSite site;
+  site.config.snapshot_interval = 1min;
+  site.config.snapshot_retain = 2;
+  site.config.data_dir = "/data";
+  REQUIRE(site.machine.files().make_directory("/data").ok());
+  const bool damaged_index = GENERATE(false, true);
+  for (const auto& [id, kept] : {std::pair("", 2U), std::pair("c1", 2U), std::pair("c2", 4U)}) {
+    const auto backups = site.start("a", id);
+    site.world.run_for(200s);
+    CHECK(site.names().size() == kept);
+    if (damaged_index) site.machine.sim_files().rot("/data/backup-index", 100);
+  }
+}
+
+TEST_CASE("a backup that cannot be read stays, and expires in its turn", "[node][backups]") {
+  BackupSite site;
+  site.config.snapshot_interval = 1min;
+  site.config.data_dir = "/data";
+  REQUIRE(site.machine.files().make_directory("/data").ok());
+  auto backups = site.start("a");
+  site.world.run_for(150s);
+  const std::string newest = std::ranges::max(site.names());
+  site.machine.sim_files().set_faults({.fail_read = 1, .only = newest});
+  site.config.snapshot_retain = 2;
+  backups = site.start("a");
+  site.world.run_for(5s);
+  CHECK(site.count(newest) == 1);
+  site.world.run_for(2min);
+  CHECK(site.count(newest) == 0);
+}
+
+TEST_CASE("old backups give way to Raft and to new backups", "[node][backups]") {
+  const std::uint64_t size = backup_of("", "id").size(), reserve = 1003 * size;
+  BackupSite site;
+  site.config.snapshot_interval = 1min;
+  BackupDisk& disk = site.empty_disk.emplace(BackupDisk{reserve + 5 * size, 4000 * size, true});
+  auto backups = site.start("a");
+  site.world.run_for(10min + 10s);
+  REQUIRE(site.names().size() == 5);
+  CHECK(site.failures() == 0);
+  const std::string oldest = std::ranges::min(site.names());
+  disk.free_bytes = reserve;
+  std::size_t kept = 2;
+  SECTION("down to a minimum") {}
+  SECTION("unless they hardly matter") {
+    disk.free_bytes = 0;
+    kept = 5;
+  }
+  SECTION("unless all are to be kept") {
+    site.config.snapshot_retain = 0;
+    backups = site.start("a");
+    kept = 5;
+  }
+  SECTION("except for the last good one") {
+    for (const std::string& name : site.names()) {
+      if (name != oldest) site.machine.sim_files().rot("/b/" + name, 100);
+    }
+    site.world.run_for(3s);
+    CHECK(site.count(oldest) == 1);
+  }
+  site.world.run_for(3s);
+  CHECK(site.names().size() == kept);
+  site.world.run_for(3min);
+  CHECK(site.names().size() == kept);
+  CHECK_THAT(backups->health().message(), Catch::Contains("reserved for Raft"));
+  disk.free_bytes = 2 * reserve;
+  site.world.run_for(61s);
+  CHECK(backups->health().ok());
+}
+
+TEST_CASE("a restored state is saved at once, and is overdue if that fails", "[node][backups]") {
+  BackupSite site;
+  const auto backups = site.start("a");
+  site.world.run_for(5s);
+  ++site.restores;
+  site.world.run_for(5s);
+  CHECK(site.names().size() == 2);
+  site.truncated = true;
+  ++site.restores;
+  site.world.run_for(1min);
+  CHECK_FALSE(backups->health().ok());
 }
 
 TEST_CASE("every server takes scheduled backups under default deny", "[node][backups]") {

@@ -1,0 +1,43 @@
+#include "lib/node/backup_source.h"
+
+#include <sys/stat.h>
+
+#include <utility>
+
+#include "lib/cluster/server/server.h"
+#include "lib/foundation/base/and_then.h"
+#include "lib/node/host_facts.h"
+#include "lib/node/role.h"
+
+namespace discovery::node {
+namespace {
+
+std::optional<BackupDisk> measure_backup_disk(const std::string& directory,
+                                              const std::string& raft_directory) {
+  const std::optional<diagnosis::DiskSpace> space = disk_space(directory);
+  if (!space || space->total_bytes == 0) return std::nullopt;
+  struct stat backups {};
+  struct stat log {};
+  const bool shared = ::stat(directory.c_str(), &backups) == 0 && ::stat(raft_directory.c_str(), &log) == 0 &&
+                      backups.st_dev == log.st_dev;
+  return BackupDisk{space->free_bytes, space->total_bytes, shared};
+}
+
+}  // namespace
+
+BackupSource make_backup_source(Role& role, const agent::Config& config, std::string node_id) {
+  server::Server* const server = role.components().server;
+  const auto restores = [server]() -> Async<std::uint64_t> {
+    if (server == nullptr) return std::uint64_t{0};
+    return base::and_then<std::uint64_t>(
+        server->ask_itself(model::GetLeader{}),
+        [](const model::Answer& answer) -> Async<std::uint64_t> { return answer.meta.epoch; });
+  };
+  return {.node_id = std::move(node_id),
+          .cluster_id = [server] { return server != nullptr ? server->log().cluster_id().value_or("") : ""; },
+          .save_state = [&role](bool stale) { return role.save_state(stale); },
+          .restores = restores,
+          .disk = std::bind_front(measure_backup_disk, config.snapshot_dir, config.data_dir + "/raft")};
+}
+
+}  // namespace discovery::node
