@@ -126,7 +126,7 @@ class WholeAgent final : public AgentStack {
         front_ends_(
             {env, loops_, config_, tls_, grpc_, {api_, state_, components_.server, chain_.http_limits()}}),
         gauges_(env, metrics_, components_.server, [this] { return front_ends_.http_counters(); }),
-        backups_(env, metrics_, config_, [this](bool stale) { return role_->save_state(stale); }),
+        backups_(env, metrics_, config_, make_backup_source(*role_, config_, identity_.self.node_id)),
         doctor_({env, config_, identity_, metrics_, tls_, state_, control_, components_.server, pools_.get(),
                  [this] { return backups_.health(); }, [this] { return audit_->health(); }}),
         watches_(env, api_, *events_, agent_options_.checker.tls, agent_options_.checker.tls_unverified,
