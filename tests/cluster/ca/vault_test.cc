@@ -7,7 +7,7 @@
 #include "lib/cluster/state/ca.h"
 #include "lib/model/mesh/spiffe.h"
 #include "lib/model/mesh/vault_config.h"
-#include "tests/cluster/server/mock_vault.h"
+#include "tests/cluster/ca/mock_vault.h"
 #include "tests/cluster/server/server_world.h"
 
 namespace discovery::server {
