@@ -87,19 +87,37 @@ std::vector<std::string> configured_roots(env::Files& files, const agent::Config
   return roots;
 }
 
+std::string agent_path(const agent::Config& config) {
+  return "/agent/client/dc/" + config.datacenter + "/id/" + base::percent_encode(config.node_name);
+}
+
 /// Whoever signs it fills in the trust domain.
 Result<tls::SigningRequest> own_request(const agent::Config& config) {
   std::vector<std::string> hosts = {"localhost", "127.0.0.1", "::1"};
   for (const auto* more : {&config.auto_encrypt.dns_san, &config.auto_encrypt.ip_san,
                            &config.auto_config.dns_sans, &config.auto_config.ip_sans})
     hosts.insert(hosts.end(), more->begin(), more->end());
-  return tls::make_signing_request("spiffe://unknown/agent/client/dc/" + config.datacenter + "/id/" +
-                                       base::percent_encode(config.node_name),
-                                   hosts);
+  return tls::make_signing_request("spiffe://unknown" + agent_path(config), hosts);
 }
 
 std::string issued_folder(const agent::Config& config) { return config.data_dir + "/auto-config"; }
-std::string identity_file(const agent::Config& config) { return issued_folder(config) + "/agent.pem"; }
+/// The names differ because auto_config takes its file as proof that it has stored the settings too.
+std::string identity_file(const agent::Config& config) {
+  return issued_folder(config) + (config.auto_config.enabled ? "/agent.pem" : "/auto-encrypt.pem");
+}
+
+Status store_identity(env::Files& files, const agent::Config& config, const std::string& identity) {
+  if (config.data_dir.empty()) return {};
+  const Status status = files.make_directory(issued_folder(config));
+  return status.ok() ? files.replace(identity_file(config), identity) : status;
+}
+
+/// Whether a stored certificate is unexpired and names this agent.
+bool is_own_and_unexpired(env::Env& env, const agent::Config& config, const std::string& identity) {
+  const auto facts = tls::inspect_certificate(identity);
+  return facts.ok() && facts->not_after > std::chrono::floor<std::chrono::seconds>(env.clock().wall()) &&
+         facts->uris.size() == 1 && facts->uris[0].ends_with(agent_path(config));
+}
 
 constexpr base::Backoff kEnrolmentBackoff{std::chrono::milliseconds(250), IssuedCertificate::kSpread};
 
@@ -235,13 +253,20 @@ rpc::AgentSettings Admissions::settings(const std::string& node) const {
 // --- a client agent's part ---------------------------------------------------------------------------------
 
 Status IssuedCertificate::start() {
-  if (!parts_.config.auto_config.enabled) return {};  // it hurries once a server is known
-  const Result<std::string> kept = parts_.env.files().read(identity_file(parts_.config), kLongestPem);
-  return kept.ok() && !kept->empty() ? use(*kept) : kept.status();
+  const agent::Config& config = parts_.config;
+  if (!config.auto_config.enabled && config.data_dir.empty()) return {};
+  const Result<std::string> kept = parts_.env.files().read(identity_file(config), kLongestPem);
+  if (config.auto_config.enabled) return kept.ok() && !kept->empty() ? use(*kept) : kept.status();
+  // It serves only until hurry() gets another, since the settings or the cluster may have changed.
+  if (!kept.ok() || !is_own_and_unexpired(parts_.env, config, *kept)) return {};
+  if (const Status status = use(*kept); !status.ok())
+    parts_.env.log().write(Level::kWarn, "agent.tls",
+                           "ignoring the stored agent certificate: " + status.message());
+  return {};
 }
 
 void IssuedCertificate::hurry() {
-  if (!parts_.config.auto_encrypt.tls || !issuer_.empty()) return;
+  if (!parts_.config.auto_encrypt.tls || renewed_) return;
   failures_ = 0;
   renew_in(Duration::zero());
 }
@@ -272,10 +297,14 @@ void IssuedCertificate::renew() {
 }
 
 void IssuedCertificate::take(const Result<std::string>& identity) {
-  const bool is_first = issuer_.empty();
   Status status = identity.ok() ? use(*identity) : identity.status();
-  if (status.ok() && parts_.config.auto_config.enabled)
-    status = parts_.env.files().replace(identity_file(parts_.config), *identity);
+  if (const Status stored =
+          status.ok() ? store_identity(parts_.env.files(), parts_.config, *identity) : Status();
+      !stored.ok()) {
+    parts_.env.log().write(Level::kWarn, "agent.tls",
+                           "failed to store this agent's certificate: " + stored.message());
+    if (parts_.config.auto_config.enabled) status = stored;  // its next start depends on the file
+  }
   last_result_ = status;
   if (!status.ok()) {
     parts_.env.log().write(Level::kWarn, "agent.tls",
@@ -284,7 +313,7 @@ void IssuedCertificate::take(const Result<std::string>& identity) {
   }
   failures_ = 0;
   parts_.env.log().write(Level::kInfo, "agent.tls", "obtained a new agent certificate");
-  if (is_first) parts_.certified();
+  if (!std::exchange(renewed_, true)) parts_.certified();
 }
 
 Status IssuedCertificate::use(const std::string& identity) {

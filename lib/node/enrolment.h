@@ -80,9 +80,10 @@ class IssuedCertificate final : private model::Sink {
   explicit IssuedCertificate(Parts parts)
       : parts_(std::move(parts)), calls_(parts_.env), timer_(parts_.env.make_timer()) {}
 
-  /// With what auto_config has brought. Errors: as AgentTls::load().
+  /// Loads the stored certificate. Errors, only with auto_config: as AgentTls::load().
   Status start();
-  /// Asks at once if it has none: a server has become known, or the agent's token has changed.
+  /// With auto_encrypt, asks at once unless a certificate was issued since the start: a server has become
+  /// known, or the agent's token has changed.
   void hurry();
   /// Why the servers have not issued a first certificate; ok if they have, or have not been asked yet.
   Status failure() const { return issuer_.empty() ? last_result_ : Status(); }
@@ -100,6 +101,7 @@ class IssuedCertificate final : private model::Sink {
   std::string issuer_;          ///< the ID of its key; empty: there is no certificate yet
   std::string root_;            ///< likewise, of the mesh's root when it was seen last
   std::uint64_t failures_ = 0;  ///< in a row
+  bool renewed_ = false;        ///< since the start
   Status last_result_;
   base::Lifetime lifetime_;
   const std::unique_ptr<env::Timer> timer_;

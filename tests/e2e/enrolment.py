@@ -160,6 +160,7 @@ def check(root, agents, ports, https, provider):
     logged(certified, "lacks permission 'node:write'")
     certified.ask("PUT", "/v1/agent/token/agent?token=recovery", json.dumps({"Token": token}))
     writes(certified)
+    expect("it stores its certificate privately", (root.parent / "s4/auto-config/auto-encrypt.pem").stat().st_mode & 0o077 == 0)
     mesh = ssl.create_default_context(cadata=server.read("/v1/connect/ca/roots")["Roots"][0]["RootCert"])
     mesh.wrap_socket(socket.create_connection((certified.address, https)), server_hostname="localhost").close()
     check_port(root, server, ports[2], kept / "agent.pem", provider)
