@@ -43,9 +43,9 @@ void fuzz_responses(int status, const std::string& text) {
       "IntermediatePKIPath":"i","AuthMethod":{"Type":"approle","Params":{"secret_id":"SECRET"}}})"}),
                {});
   int pending = 0;
-  const auto run = [&](Async<std::string> operation) {
+  const auto run = [&](auto operation) {
     ++pending;
-    operation.then([&](const Result<std::string>& result) {
+    operation.then([&](const auto& result) {
       --pending;
       const std::string error = result.status().message();
       if (result.ok()) return;
@@ -55,9 +55,12 @@ void fuzz_responses(int status, const std::string& text) {
     });
   };
   run(pki.prepare_intermediate());
-  run(pki.root_chain({}));
+  run(pki.root_chain());
+  run(pki.generate_root({}));
+  run(pki.sign_leaf({}));
   run(pki.replace_intermediate(
-      {}, [&](std::string request) { return pki.sign_intermediate(std::move(request), {}); }, true));
+      {}, [&](std::string request) { return pki.sign_intermediate(std::move(request), {}); },
+      [](const std::string&) -> Async<Unit> { return Unit(); }));
   if (!simulation.run_until([&] { return pending == 0; }, std::chrono::minutes(1))) std::abort();
 }
 

@@ -364,6 +364,107 @@ def mistakes():
         until("a leaf", lambda: signs(agent))
 
 
+def constrained_root(extension):
+    """The settings of the built-in provider for a root with this extension."""
+    key = run("openssl", "ecparam", "-name", "prime256v1", "-genkey", "-noout")
+    basic = [] if extension.startswith("basicConstraints") else ["-addext", "basicConstraints=critical,CA:TRUE"]
+    certificate = run("openssl", "req", "-x509", "-config", "/dev/null", "-key", write("root.key", key), "-subj", "/CN=company",
+                      "-days", "3650", "-addext", "subjectKeyIdentifier=hash", "-addext", extension, *basic)
+    return {"PrivateKey": key, "RootCert": certificate}
+
+
+def trials():
+    vault = Vault()
+    rules = own_paths("root", "leaves", "denied", "next", "pending", "orphaned", "one", "two")
+    vault.allow({**rules, "denied/sign/*": ["deny"]})
+    servers_only = constrained_root("extendedKeyUsage=serverAuth")
+
+    def refuses(agent, provider, settings, cause):
+        before = active_root(agent)
+        contains(refusal(agent, provider, settings), cause)
+        expect("a leaf", signs(agent), True)
+        expect("root", active_root(agent), before)
+
+    with step("a Vault whose policy denies leaves is refused"):
+        refuses(Agent(), "vault", vault.settings(intermediate="denied"), "sign/leaf-cert: status 403")
+    with step("a built-in root whose leaves proxies would refuse is refused"):
+        agent = Agent()
+        for settings in servers_only, constrained_root("nameConstraints=critical,permitted;URI:.example.com"):
+            refuses(agent, "consul", settings, "trial leaf")
+    with step("a new cluster refuses such a root, and accepts another configuration"):
+        agent = Unready(connect={"enabled": True, "ca_config": servers_only})
+        until("the cause", lambda: b"trial leaf" in agent.call("GET", "/v1/connect/ca/roots").body)
+        switch(agent, "consul", {})
+        expect("a leaf", signs(agent), True)
+    with step("a secondary refuses an intermediate that the root's path length forbids"):
+        east = Agent(primary_datacenter="dc1")
+        switch(east, "consul", constrained_root("basicConstraints=critical,CA:TRUE,pathlen:0"))
+        west = Unready(datacenter="dc2", primary_datacenter="dc1", retry_join_wan=[east.address])
+        until("the cause", lambda: "path length constraint" in west.log.read_text(), within=START)
+    with step("a cross-signature that proxies would refuse needs force"):
+        refuses(east, "consul", {}, "ForceWithoutCrossSigning")
+        switch(east, "consul", {}, ForceWithoutCrossSigning=True)
+    with step("a failed trial in the live intermediate path keeps its key"):
+        agent = Agent(connect=uses(vault.settings()))
+        keys = vault.read("leaves/keys", "LIST")["keys"]
+        vault.write("leaves/config/issuers", default=vault.read("leaves/config/issuers")["default"],
+                    default_follows_latest_issuer=True)
+        vault.write("sys/policies/acl/deny", policy='path "leaves/sign/*" { capabilities = ["deny"] }')
+        token = vault.write("auth/token/create", policies=["mesh", "deny"])["client_token"]
+        refuses(agent, "vault", vault.settings("next", Token=token), "sign/leaf-cert: status 403")
+        expect("keys", vault.read("leaves/keys", "LIST")["keys"], keys)
+    with step("no root is generated beside a key that awaits its certificate"):
+        vault.write("sys/mounts/pending", type="pki")
+        vault.write("pending/intermediate/generate/internal", common_name="pending")
+        refuses(Agent(), "vault", vault.settings("pending", "one"), "is in use")
+    with step("no root is generated beside another issuer"):
+        vault.write("sys/mounts/orphaned", type="pki")
+        vault.write("orphaned/issuers/import/cert", pem_bundle=servers_only["RootCert"])
+        refuses(Agent(), "vault", vault.settings("orphaned", "two"), "is in use")
+
+
+def repairs():
+    with step("a server uses Vault, and a client agent enrolls", needed=True):
+        vault = Vault()
+        vault.allow(own_paths("root", "leaves", "elsewhere"))
+        identity = self_signed("server.dc1.consul", "DNS:server.dc1.consul")
+        trust = {"ca_file": write("ca.pem", identity.certificate), "verify_outgoing": True}
+        agent = Agent(connect=uses(vault.settings()), auto_encrypt={"allow_tls": True},
+                      tls={"internal_rpc": {"cert_file": identity.file, "key_file": identity.file, "verify_incoming": True,
+                                            **trust}})
+        client = Agent(agent, auto_encrypt={"tls": True}, tls={"internal_rpc": trust})
+        root = active_root(client)
+    with step("the client reaches the server after a restart while Vault is sealed"):
+        vault.write("sys/seal")
+        client.stop()
+        client.start()
+        until("a write", lambda: client.put("/v1/kv/key", 1), within=START)
+    vault.unseal()
+    for name, fault in (("disabled", lambda: vault.write("leaves/issuer/default", usage="read-only")),
+                        ("revoked", lambda: vault.write("leaves/issuer/default/revoke")),
+                        ("deleted", lambda: vault.call("DELETE", "leaves/issuer/default"))):
+        with step(f"a {name} intermediate is replaced"):
+            fault()
+            until("a leaf", lambda: signs(agent, root["RootCert"]), within=START)
+    with step("the key type changes the intermediate, in both directions"):
+        for kind, bits in ("rsa", 2048), ("ec", 256):
+            switch(agent, "vault", vault.settings(PrivateKeyType=kind, PrivateKeyBits=bits))
+            expect("key", vault.read(f"leaves/key/{vault.read('leaves/issuer/default')['key_id']}")["key_type"], kind)
+            expect("a leaf", signs(agent, root["RootCert"]), True)
+    with step("a root path that has moved is reported, and the root stays"):
+        vault.write("sys/remount", **{"from": "root", "to": "elsewhere"})
+        until("the move", lambda: "elsewhere/" in vault.read("sys/mounts"))
+        agent.stop()
+        agent.start()
+        until("an error", lambda: "no longer holds the root" in agent.log.read_text(), within=START)
+        expect("a leaf", signs(agent, root["RootCert"]), True)
+        expect("mounted", "root/" in vault.read("sys/mounts"), False)
+        switch(agent, "vault", vault.settings("elsewhere"))
+        expect("root", active_root(agent)["ID"], root["ID"])
+    with step("a leader whose files differ from the stored configuration says so"):
+        contains(agent.log.read_text(), "connect.ca_config is ignored")
+
+
 def secondaries():
     """With --other, that program is the primary, and then the secondary of a third datacenter."""
     def follows(secondary):
@@ -518,4 +619,5 @@ def old_server():
 
 if __name__ == "__main__":
     sys.exit(main({"rotation": rotation, "outages": outages, "logins": logins, "external-root": external_root,
-                   "mistakes": mistakes, "secondaries": secondaries, "takeover": takeover, "old-server": old_server}))
+                   "mistakes": mistakes, "trials": trials, "repairs": repairs, "secondaries": secondaries,
+                   "takeover": takeover, "old-server": old_server}))

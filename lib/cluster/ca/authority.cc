@@ -6,6 +6,8 @@
 #include <utility>
 
 #include "lib/cluster/ca/intermediate.h"
+#include "lib/cluster/ca/settings.h"
+#include "lib/cluster/ca/trial.h"
 #include "lib/cluster/state/ca.h"
 #include "lib/foundation/base/and_then.h"
 #include "lib/foundation/base/strings.h"
@@ -119,18 +121,13 @@ CertificateAuthority::CertificateAuthority(env::Env& env, const state::Store& st
               .reconfiguring = [this] { return *reconfiguring_ > 0; },
               .cross_sign = std::bind_front(&CertificateAuthority::cross_sign_root, this),
               .sign_in_primary = options_.primary.empty() ? nullptr : options_.sign_in_primary}) {
+  warn_of_unused_files(env_, options_, config());
   prune_later();
 }
 
 model::CaConfig CertificateAuthority::config() const {
   const model::AuthorityPtr stored = state::find_authority(state_.snapshot());
-  if (stored && stored->config.index.modify != 0) return stored->config;
-  model::CaConfig first;
-  first.config = options_.config.empty() ? model::first_ca_config({}) : options_.config;
-  first.cluster_id = options_.cluster_id;
-  if (!options_.provider.empty()) first.provider = options_.provider;
-  if (first.provider == model::kVaultProvider) first.config = model::respell_vault_config(first.config);
-  return first;
+  return stored && stored->config.index.modify != 0 ? stored->config : initial_config(options_);
 }
 
 CertificateAuthority::~CertificateAuthority() {
@@ -179,7 +176,13 @@ void CertificateAuthority::make_first() {
                 .now = env_.clock().wall()};
   auto made = std::make_shared<Result<MadeRoot>>(internal("the root certificate was not generated"));
   Status begun = root_workers().run(
-      [made, plan = std::move(plan)] { *made = make_root(plan); },
+      [made, plan = std::move(plan)] {
+        *made = make_root(plan);
+        if (!made->ok() || plan.rules.private_key.empty()) return;  // nothing is supplied or replaced
+        if (Status tried = try_built_in_key({(*made)->root, plan.cluster_id, plan.now}, (*made)->key);
+            !tried.ok())
+          *made = std::move(tried);
+      },
       [this, made, config = std::move(config)]() mutable { install_first(*made, std::move(config)); });
   if (!begun.ok()) later(std::move(begun));
 }
@@ -214,8 +217,10 @@ Async<model::Outcome> CertificateAuthority::carry_out(Change change) {
         // The initial configuration may be the reason why there is no root.
         if (job->asked.verb == Verb::kConfigure && vault_.in_use()) return configure(job);
         await([this, job = job](const Status& there) {
+          const bool misconfigured = options_.primary.empty() && (there.code() == Code::kInternal ||
+                                                                  there.code() == Code::kInvalidArgument);
+          if (job->asked.verb == Verb::kConfigure && (there.ok() || misconfigured)) return configure(job);
           if (!there.ok()) return job->end(there);
-          if (job->asked.verb == Verb::kConfigure) return configure(job);
           if (job->asked.verb == Verb::kSignIntermediate) {
             if (options_.primary.empty() && !signs_with_intermediate(state_.snapshot())) return sign(job);
             return job->end(internal("not the primary datacenter"));
@@ -369,6 +374,7 @@ void CertificateAuthority::consider(const JobPtr& job) {
         "Provider State is read-only. It must be omitted or identical to the current value"));
   wanted.cluster_id = now.cluster_id;
   wanted.index = {};
+  warn_of_unknown_settings(env_, wanted);
   if (wanted.provider == model::kVaultProvider) return configure_vault(job);
   if (wanted.provider == now.provider && wanted.config == now.config) return job->end(model::Outcome());
   if (wanted.provider != model::kBuiltInProvider) return job->end(refuse_provider(wanted.provider));
@@ -399,14 +405,7 @@ void CertificateAuthority::configure_vault(const JobPtr& job) {
   wanted.state = {};
   const Result<model::VaultConfig> next = model::read_vault_config(wanted.config);
   if (!next.ok()) return job->end(internal("error configuring provider: " + text_of(next.status())));
-  const bool rooted = has_root(state_.snapshot());
-  if (const auto previous = model::read_vault_config(config().config);
-      rooted && vault_.in_use() && previous.ok()) {
-    if (const Status status = model::check_vault_update(*previous, *next); !status.ok())
-      return job->end(
-          internal("new configuration is incompatible with previous configuration: " + text_of(status)));
-  }
-  if (!rooted && !options_.primary.empty())
+  if (!has_root(state_.snapshot()) && !options_.primary.empty())
     return propose(job, {.verb = Verb::kSetConfig, .config = std::move(wanted)},
                    [job](const model::Outcome& outcome) { job->end(outcome); });
   vault_.configure(std::move(wanted)).then([job](const Result<Unit>& configured) {
@@ -430,12 +429,16 @@ void CertificateAuthority::leave_vault_as_secondary(const JobPtr& job, const mod
         return options_.sign_in_primary(request.request);
       });
   Async<model::CaRoot> active =
-      base::and_then<model::CaRoot>(std::move(certificate), [this, key, before, now](const std::string& pem) {
+      base::and_then<model::CaRoot>(std::move(certificate), [this, key, before](const std::string& pem) {
         key->intermediate_cert = pem;
-        return env::computed_by<model::CaRoot>(root_workers(), [key, before, now]() -> Result<model::CaRoot> {
-          if (const auto facts = inspect_intermediate(*key); !facts.ok()) return facts.status();
-          return with_signer(*before->active_root(), key->intermediate_cert, now);
-        });
+        return env::computed_by<model::CaRoot>(
+            root_workers(), [key, before, now = env_.clock().wall()]() -> Result<model::CaRoot> {
+              if (const auto facts = inspect_intermediate(*key); !facts.ok()) return facts.status();
+              Result<model::CaRoot> root = with_signer(*before->active_root(), key->intermediate_cert, now);
+              if (!root.ok()) return root;
+              const Status tried = try_built_in_key({*root, before->config.cluster_id, now}, *key);
+              return tried.ok() ? root : tried;
+            });
       });
   active.then([this, job, key, before, now,
                index = snapshot.index(state::kAuthorityRow)](Result<model::CaRoot> root) {
@@ -505,20 +508,32 @@ void CertificateAuthority::rotate(const JobPtr& job, RootPlan plan) {
 }
 
 void CertificateAuthority::replace_root(const JobPtr& job, RootPlan plan) {
-  auto made = std::make_shared<Result<MadeRoot>>(internal("the root certificate was not generated"));
-  const Status begun = root_workers().run(
-      [made, plan = std::move(plan)] { *made = make_root(plan); },
-      [this, job, made] {
-        if (!made->ok())
-          return job->end(internal("error generating CA root certificate: " + text_of(made->status())));
-        if (job->asked.config->force_without_cross_signing) return install(job, **made);
-        cross_sign_root((*made)->key.root_cert).then([this, job, made](Result<std::string> certificate) {
-          if (!certificate.ok()) return job->end(certificate.status());
-          (*made)->root.intermediate_certs = {*std::move(certificate)};
-          install(job, **made);
+  const auto generate = [plan = std::move(plan)]() -> Result<MadeRoot> {
+    Result<MadeRoot> made = make_root(plan);
+    if (!made.ok()) return internal("error generating CA root certificate: " + text_of(made.status()));
+    if (plan.rules.root_cert.empty()) return made;
+    const Status lasts = check_outlives_leaf("RootCert", made->root.not_after, plan.now, plan.rules.leaf_ttl);
+    return lasts.ok() ? made : lasts;
+  };
+  const auto try_root = [this](const MadeRoot& made, const std::string& cross_signer) {
+    const Trial trial{made.root, config().cluster_id, env_.clock().wall(), cross_signer};
+    return env::computed_by<MadeRoot>(root_workers(), [made, trial]() -> Result<MadeRoot> {
+      if (Status tried = try_built_in_key(trial, made.key); !tried.ok()) return tried;
+      return made;
+    });
+  };
+  const auto cross_sign_and_try = [this, job, try_root](MadeRoot made) {
+    if (job->asked.config->force_without_cross_signing) return try_root(made, "");
+    return base::and_then<MadeRoot>(
+        cross_sign_root(made.key.root_cert), [this, made, try_root](std::string certificate) mutable {
+          made.root.intermediate_certs = {std::move(certificate)};
+          return try_root(made, state::find_authority(state_.snapshot())->active_root()->root_cert);
         });
+  };
+  base::and_then<MadeRoot>(env::computed_by<MadeRoot>(root_workers(), generate), cross_sign_and_try)
+      .then([this, job](const Result<MadeRoot>& made) {
+        made.ok() ? install(job, *made) : job->end(made.status());
       });
-  if (!begun.ok()) job->end(begun);
 }
 
 env::Workers& CertificateAuthority::root_workers() {
@@ -536,16 +551,9 @@ void CertificateAuthority::install(const JobPtr& job, const MadeRoot& made) {
   }
   Change change{.verb = Verb::kSetRootsAndConfig,
                 .index = snapshot.index(state::kAuthorityRow),
-                .roots = authority->roots,
+                .roots = merge_roots(authority->roots, {}, made.root, env_.clock().wall()),
                 .config = job->asked.config};
   change.config->index = authority->config.index;
-  // It may have been a root before.
-  std::erase_if(change.roots, [&](const model::CaRoot& root) { return root.id == made.root.id; });
-  const std::string now = format_time(std::chrono::floor<std::chrono::seconds>(env_.clock().wall()));
-  for (model::CaRoot& root : change.roots) {
-    if (std::exchange(root.active, false)) root.rotated_out_at = now;
-  }
-  change.roots.push_back(made.root);
   const std::string new_key = made.key.id;
   propose(job, {.verb = Verb::kSetKey, .key = made.key},
           [this, job, change = std::make_shared<Change>(std::move(change)), old_key, new_key,

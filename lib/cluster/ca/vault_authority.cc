@@ -5,10 +5,11 @@
 #include <utility>
 
 #include "lib/cluster/ca/intermediate.h"
+#include "lib/cluster/ca/trial.h"
+#include "lib/cluster/ca/vault_checks.h"
 #include "lib/cluster/state/ca.h"
 #include "lib/foundation/base/and_then.h"
 #include "lib/foundation/base/backoff.h"
-#include "lib/foundation/base/go_time.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/env/computed_by.h"
 #include "lib/foundation/env/random.h"
@@ -26,72 +27,10 @@ constexpr Duration kRenewalPace = std::chrono::seconds(10);
 constexpr base::Backoff kSyncBackoff{std::chrono::seconds(1), std::chrono::seconds(16)};
 /// From a failure to sign until the sync that may repair its cause.
 constexpr Duration kRepairDelay = std::chrono::seconds(3);
-/// Between syncs while the intermediate ends with the root.
-constexpr std::chrono::minutes kLastRootPoll(10);
-
-Status vault_failure(const std::string& what) { return {Code::kInternal, "Vault: " + what}; }
-
-bool names_only(const CertificateFacts& facts, const std::string& uri) {
-  return facts.uris.size() == 1 && base::equal_ignoring_case(facts.uris[0], uri);
-}
-
-/// Whether a certificate can sign this trust domain's leaves under `root`. Blocks.
-Result<CertificateFacts> check_signer(const std::string& certificate, const std::string& root,
-                                      const std::string& uri) {
-  const Result<CertificateFacts> issuer = tls::inspect_certificate(root);
-  if (!issuer.ok()) return issuer.status();
-  Result<CertificateFacts> facts = tls::inspect_certificate(certificate);
-  if (!facts.ok() || !facts->authority || !names_only(*facts, uri))
-    return vault_failure("the intermediate is not a CA certificate for " + uri);
-  if (facts->key_id == issuer->key_id || (!issuer->key_id.empty() && facts->issuer_key_id != issuer->key_id))
-    return vault_failure("the intermediate was not issued by the active root");
-  return facts;
-}
-
-std::string trust_domain_uri(const std::string& cluster_id) {
-  return "spiffe://" + base::to_lower(cluster_id) + ".consul";
-}
-
-/// Fails if the intermediate at `path` belongs to another cluster or, in a secondary, to the primary. Its
-/// name tells that while the primary's roots are unknown.
-Status check_owner(const CertificateFacts& facts, const std::string& path, const model::Authority& own,
-                   const std::string& cluster_id, bool secondary, const model::AuthorityPtr& primary) {
-  const auto holds = [&](const std::string& what) {
-    return vault_failure("IntermediatePKIPath " + base::go_quote(path) + " holds the intermediate of " +
-                         what + "; each datacenter needs its own path");
-  };
-  const auto signs_for = [&](const model::Authority& authority) {
-    return authority.active_root() != nullptr && authority.active_root()->signing_key_id == facts.key_id;
-  };
-  if (!names_only(facts, trust_domain_uri(cluster_id)) &&
-      !names_only(facts, trust_domain_uri(own.config.cluster_id)))
-    return holds("another cluster (" + base::go_quote(facts.uris.empty() ? "" : facts.uris[0]) + ")");
-  const bool named_primary = !facts.hosts.empty() && facts.hosts[0].starts_with("pri-");
-  if (secondary && ((primary && signs_for(*primary)) || (named_primary && !signs_for(own))))
-    return holds("the primary datacenter");
-  return {};
-}
-
-/// Fails if a leaf that is signed now would outlive `what`, which ends at the RFC 3339 time `end`.
-Status check_lifetime(const std::string& what, const std::string& end, Moment now, Duration leaf_ttl) {
-  using std::chrono::seconds;
-  if (end >= format_time(std::chrono::floor<seconds>(now) + std::chrono::ceil<seconds>(leaf_ttl))) return {};
-  return vault_failure(what + " expires at " + end + ", within LeafCertTTL (" +
-                       base::format_go_duration(leaf_ttl) + ")");
-}
-
-Status check_lifetime(const model::CaRoot& root, const CertificateFacts& signer, Moment now,
-                      Duration leaf_ttl) {
-  if (Status status = check_lifetime("the root", root.not_after, now, leaf_ttl); !status.ok()) return status;
-  return check_lifetime(
-      "the intermediate, which IntermediateCertTTL and the root path's max_lease_ttl limit,",
-      format_time(signer.not_after), now, leaf_ttl);
-}
-
-/// Whether a new intermediate could be valid for longer.
-bool can_extend(const CertificateFacts& signer, const model::CaRoot& root) {
-  return format_time(signer.not_after) < root.not_after;
-}
+/// The longest time between two syncs.
+constexpr Duration kSyncInterval = std::chrono::hours(1);
+/// After a new intermediate has failed its trial. Vault stores each one that the root signs.
+constexpr Duration kRejectionPause = std::chrono::minutes(5);
 
 /// Vault silently limits a root that it generates, named `common_name`, to the path's maximum TTL.
 void warn_of_short_root(env::Env& env, const model::CaRoot& root, const std::string& common_name,
@@ -112,22 +51,8 @@ bool has_same_root_path(const model::CaConfig& previous, const model::VaultConfi
   return parsed.ok() && parsed->address == next.address && parsed->root == next.root;
 }
 
-/// Half of the lifetime, or sooner if a leaf would outlive the intermediate, but not before a quarter.
-Moment renewal_time(const CertificateFacts& facts, Duration leaf_ttl) {
-  constexpr std::chrono::sys_seconds kLatest(std::chrono::sys_days(std::chrono::year(2200) / 1 / 1));
-  const std::chrono::seconds lifetime = facts.not_after - facts.not_before;
-  const std::chrono::seconds full_leaves = lifetime - std::chrono::ceil<std::chrono::seconds>(leaf_ttl);
-  return std::min(facts.not_before + std::min(lifetime / 2, std::max(full_leaves, lifetime / 4)), kLatest);
-}
-
-/// Vault takes the names from the request by its own rules, so the result is checked too. Blocks.
-Result<CertificateFacts> check_issued_leaf(const std::string& certificate, const std::string& uri) {
-  Result<CertificateFacts> facts = tls::inspect_certificate(certificate);
-  const auto has_slash = [](const std::string& host) { return host.find('/') != std::string::npos; };
-  if (!facts.ok() || facts->authority || facts->uris != std::vector{uri} ||
-      std::any_of(facts->hosts.begin(), facts->hosts.end(), has_slash))
-    return vault_failure("the issued certificate is not a leaf for " + uri + " alone");
-  return facts;
+bool asks_for_key(const model::CaRules& rules, const std::string& type, std::int64_t bits) {
+  return rules.private_key_type == type && rules.private_key_bits == bits;
 }
 
 }  // namespace
@@ -154,8 +79,14 @@ struct VaultAuthority::Plan {
   std::string intermediate{};
   CertificateFacts signer{};    ///< of `intermediate`
   bool root_path_kept = false;  ///< a new root was then put there in Vault, and the former one cannot sign it
+  std::string cross_signer{};
 
   bool keeps_root() const { return before.active_root() != nullptr && before.active_root()->id == root.id; }
+  /// A root that has vanished from its path cannot cross-sign its successor.
+  bool may_generate_root() const {
+    return before.active_root() == nullptr ||
+           (requested && (!root_path_kept || config.force_without_cross_signing));
+  }
   std::string uri() const { return trust_domain_uri(config.cluster_id); }
   Duration leaf_ttl() const { return pki.config().rules.leaf_ttl; }
 };
@@ -163,7 +94,6 @@ struct VaultAuthority::Plan {
 VaultAuthority::VaultAuthority(Parts parts)
     : parts_(std::move(parts)),
       sync_timer_(parts_.env.make_timer()),
-      renewal_timer_(parts_.env.make_timer()),
       sweep_timer_(parts_.env.make_timer()),
       workers_(parts_.env.make_workers(kMaxVaultChecks)) {
   if (in_use()) sync_in({});
@@ -253,14 +183,6 @@ void VaultAuthority::end_sync(const Status& status) {
   if (when_idle_) std::exchange(when_idle_, nullptr)();
 }
 
-/// The timer is monotonic, so the wall clock is read again at least once an hour.
-void VaultAuthority::await_renewal() {
-  const Duration left = renewal_due_ - parts_.env.clock().wall();
-  renewal_timer_->start(std::clamp<Duration>(left, kRenewalPace, std::chrono::hours(1)), [this] {
-    parts_.env.clock().wall() >= renewal_due_ ? sync_in({}) : await_renewal();
-  });
-}
-
 // --- roots and intermediates ------------------------------------------------------------------------------
 
 /// The root is cross-signed before the intermediate changes, so that a refusal leaves the signer as it was.
@@ -288,8 +210,18 @@ Async<Unit> VaultAuthority::choose_root(const PlanPtr& plan) {
     return Unit();
   }
   const VaultPki::Subject names = subject(plan->config.cluster_id, true);
+  Async<std::string> found =
+      and_then<std::string>(plan->pki.root_chain(), [plan, names](std::string chain) -> Async<std::string> {
+        if (!chain.empty()) return chain;
+        if (plan->may_generate_root()) return plan->pki.generate_root(names);
+        return vault_failure(
+            "RootPKIPath " + base::go_quote(plan->pki.config().root.path) +
+            " no longer holds the root, so the intermediate cannot be renewed; restore it, or run `connect "
+            "ca set-config` "
+            "with its new path, or with -force-without-cross-signing to generate another root");
+      });
   Async<model::CaRoot> described =
-      and_then<model::CaRoot>(plan->pki.root_chain(names), [this, plan](const std::string& chain) {
+      and_then<model::CaRoot>(std::move(found), [this, plan](const std::string& chain) {
         return env::computed_by<model::CaRoot>(*workers_, [chain, id = plan->config.cluster_id] {
           Result<model::CaRoot> root = describe_root(chain, id);
           return root.ok() ? root
@@ -300,15 +232,26 @@ Async<Unit> VaultAuthority::choose_root(const PlanPtr& plan) {
     plan->root = std::move(root);
     plan->root.name = "Vault CA Primary Cert";
     const model::CaRoot* const active = plan->before.active_root();
+    if (active != nullptr && !plan->keeps_root() && !plan->requested)
+      return vault_failure(
+          "RootPKIPath " + base::go_quote(plan->pki.config().root.path) +
+          " holds another root, so the intermediate cannot be renewed; restore the active root, or run "
+          "`connect ca set-config` to activate the new one");
     if (plan->keeps_root()) plan->root.intermediate_certs = active->intermediate_certs;
     warn_of_short_root(parts_.env, plan->root, names.common_name, plan->pki.config().rules.root_ttl);
-    if (Status status =
-            check_lifetime("the root", plan->root.not_after, parts_.env.clock().wall(), plan->leaf_ttl());
-        plan->requested && !status.ok())
-      return status;
-    if (active == nullptr || plan->keeps_root() || !plan->requested || plan->root_path_kept ||
+    if (!plan->requested) return Unit();
+    if (const Status status = check_outlives_leaf("the root", plan->root.not_after, parts_.env.clock().wall(),
+                                                  plan->leaf_ttl());
+        !status.ok())
+      return vault_failure(status.message());
+    if (!asks_for_key(plan->pki.config().rules, plan->root.private_key_type, plan->root.private_key_bits))
+      parts_.env.log().write(Level::kWarn, "connect.ca",
+                             "PrivateKeyType and PrivateKeyBits apply only to the intermediate; the root at "
+                             "RootPKIPath keeps its key");
+    if (active == nullptr || plan->keeps_root() || plan->root_path_kept ||
         plan->config.force_without_cross_signing)
       return Unit();
+    plan->cross_signer = active->root_cert;
     return and_then<Unit>(parts_.cross_sign(plan->root.root_cert), [plan](std::string certificate) {
       plan->root.intermediate_certs = {std::move(certificate)};
       return Unit();
@@ -316,7 +259,8 @@ Async<Unit> VaultAuthority::choose_root(const PlanPtr& plan) {
   });
 }
 
-/// An intermediate that Vault already has is kept, even if another server or Consul generated it.
+/// An intermediate that Vault already has is kept if it passes the trial, even if another server or Consul
+/// generated it.
 Async<Unit> VaultAuthority::choose_intermediate(const PlanPtr& plan) {
   struct Found {
     Result<CertificateFacts> signer;
@@ -330,25 +274,62 @@ Async<Unit> VaultAuthority::choose_intermediate(const PlanPtr& plan) {
         });
       });
   return and_then<Unit>(std::move(inspected), [this, plan](const Found& found) -> Async<Unit> {
-    if (!found.facts.ok()) return renew_intermediate(plan, false);
+    if (!found.facts.ok()) return renew_intermediate(plan);
     if (Status status =
             check_owner(*found.facts, plan->pki.config().intermediate.path, plan->before,
                         plan->config.cluster_id, static_cast<bool>(parts_.sign_in_primary), plan->primary);
         !status.ok())
       return status;
-    if (!found.signer.ok()) return renew_intermediate(plan, true);
-    Clock& clock = parts_.env.clock();
-    const bool fresh = renewed_at_ && clock.monotonic() < *renewed_at_ + kRenewalPace;
-    const bool due = !fresh && clock.wall() >= renewal_time(*found.signer, plan->leaf_ttl());
-    const bool too_short =
-        plan->requested && !check_lifetime(plan->root, *found.signer, clock.wall(), plan->leaf_ttl()).ok();
-    if (too_short || (due && can_extend(*found.signer, plan->root))) return renew_intermediate(plan, true);
+    if (!found.signer.ok()) return renew_intermediate(plan);
     plan->signer = *found.signer;
-    return Unit();
+    return and_then<Unit>(try_intermediate(plan), [this, plan](const Verdict& verdict) -> Async<Unit> {
+      if (!verdict.fault.ok() || wants_renewal(*plan)) return renew_intermediate(plan);
+      return Unit();
+    });
   });
 }
 
-Async<Unit> VaultAuthority::renew_intermediate(const PlanPtr& plan, bool delete_previous) {
+bool VaultAuthority::wants_renewal(const Plan& plan) const {
+  Clock& clock = parts_.env.clock();
+  if (plan.requested && (!check_lifetime(plan.root, plan.signer, clock.wall(), plan.leaf_ttl()).ok() ||
+                         !asks_for_key(plan.pki.config().rules, plan.signer.key_type, plan.signer.key_bits)))
+    return true;
+  const bool fresh = renewed_at_ && clock.monotonic() < *renewed_at_ + kRenewalPace;
+  return !fresh && clock.wall() >= renewal_time(plan.root, plan.signer, plan.leaf_ttl());
+}
+
+/// Fails if the trial says nothing about the intermediate, as when Vault is down or denies the request.
+Async<VaultAuthority::Verdict> VaultAuthority::try_intermediate(const PlanPtr& plan) {
+  const Trial trial{
+      .root = plan->root, .cluster_id = plan->config.cluster_id, .cross_signer = plan->cross_signer};
+  const auto verify = [this, plan, trial](const std::string& key,
+                                          const VaultPki::Signature& leaf) -> Async<Verdict> {
+    if (!leaf.refusal.ok()) return Verdict{leaf.refusal};
+    return env::computed_by<Verdict>(
+        *workers_,
+        [tried = trial, key, leaf, pem = plan->intermediate,
+         now = parts_.env.clock().wall()]() mutable -> Result<Verdict> {
+          if (const auto facts = check_issued_leaf(leaf.certificate, tried.leaf_uri()); !facts.ok())
+            return facts.status();
+          const Result<model::CaRoot> root = with_signer(tried.root, pem, now);
+          if (!root.ok()) return root.status();
+          tried.now = now;
+          const Status status = verify_trial_leaf(tried, key + with_chain(leaf.certificate, *root, pem));
+          return Verdict{status.ok() ? status : vault_failure(status.message())};
+        });
+  };
+  return and_then<Verdict>(
+      env::computed_by<tls::SigningRequest>(
+          *workers_, [uri = trial.leaf_uri()] { return tls::make_signing_request(uri); }),
+      [plan, verify](const tls::SigningRequest& made) {
+        return and_then<Verdict>(plan->pki.sign_leaf(made.request),
+                                 std::bind_front(verify, made.private_key));
+      });
+}
+
+Async<Unit> VaultAuthority::renew_intermediate(const PlanPtr& plan) {
+  if (!plan->requested && !rejection_.ok() && parts_.env.clock().monotonic() < rejected_at_ + kRejectionPause)
+    return rejection_;
   const VaultPki::Subject names = subject(plan->config.cluster_id, !parts_.sign_in_primary);
   const auto accept = [this, plan](const std::string& pem) {
     const auto check = [pem, root = plan->root.root_cert, uri = plan->uri()] {
@@ -370,9 +351,20 @@ Async<Unit> VaultAuthority::renew_intermediate(const PlanPtr& plan, bool delete_
                                      : plan->pki.sign_intermediate(std::move(request), names),
                                  accept);
   };
-  Async<std::string> installed =
-      and_then<std::string>(plan->pki.replace_intermediate(names, signer, delete_previous), accept);
-  return and_then<Unit>(std::move(installed), [this, plan](const std::string&) {
+  const auto judge = [this, plan](const Verdict& verdict) -> Result<Unit> {
+    if (verdict.fault.ok()) return Unit();
+    if (!plan->requested) {
+      rejection_ = verdict.fault;
+      rejected_at_ = parts_.env.clock().monotonic();
+    }
+    return verdict.fault;
+  };
+  const auto approve = [this, plan, accept, judge](const std::string& pem) {
+    return and_then<Unit>(accept(pem), [this, plan, judge](const std::string&) {
+      return and_then<Unit>(try_intermediate(plan), judge);
+    });
+  };
+  return and_then<Unit>(plan->pki.replace_intermediate(names, signer, approve), [this, plan](Unit) {
     renewed_at_ = parts_.env.clock().monotonic();
     parts_.env.log().write(
         Level::kInfo, "connect.ca",
@@ -419,9 +411,9 @@ Async<Unit> VaultAuthority::commit(const PlanPtr& plan) {
             parts_.env.log().write(Level::kError, "connect.ca",
                                    expiry + "; leaf certificates cannot outlive it");
         }
-        renewal_due_ = can_extend(plan->signer, plan->root) ? renewal_time(plan->signer, plan->leaf_ttl())
-                                                            : now + kLastRootPoll;
-        await_renewal();
+        rejection_ = {};
+        sync_in(std::clamp<Duration>(renewal_time(plan->root, plan->signer, plan->leaf_ttl()) - now,
+                                     kRenewalPace, kSyncInterval));
         return Unit();
       });
 }
@@ -504,11 +496,13 @@ void VaultAuthority::issue(std::string request, std::string uri, bool may_retry,
   const Result<VaultPki*> pki = in_use() ? pki_for(config) : vault_failure("it is no longer the CA provider");
   if (!pki.ok()) return done(pki.status());
   const auto leaf = std::make_shared<std::string>();
-  Async<CertificateFacts> issued =
-      and_then<CertificateFacts>((*pki)->sign_leaf(request), [this, leaf, uri](const std::string& pem) {
-        *leaf = pem;
+  Async<CertificateFacts> issued = and_then<CertificateFacts>(
+      (*pki)->sign_leaf(request),
+      [this, leaf, uri](const VaultPki::Signature& signature) -> Async<CertificateFacts> {
+        if (!signature.refusal.ok()) return signature.refusal;
+        *leaf = signature.certificate;
         return env::computed_by<CertificateFacts>(*workers_,
-                                                  [pem, uri] { return check_issued_leaf(pem, uri); });
+                                                  [pem = *leaf, uri] { return check_issued_leaf(pem, uri); });
       });
   issued.then([this, request = std::move(request), uri = std::move(uri), may_retry, leaf,
                used = config.config, done = std::move(done)](const Result<CertificateFacts>& facts) mutable {

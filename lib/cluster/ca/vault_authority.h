@@ -14,10 +14,11 @@
 
 namespace discovery::mesh {
 
-/// The leader's duties while Vault holds the CA's keys. Vault decides which root and intermediate are in use;
-/// a *sync* renews the intermediate if it is due and records both in the state. Every step can be repeated,
-/// so the next leader completes what this one began. A sync runs at the start, when renewal is due, and when
-/// signing fails or shows that Vault has changed.
+/// The leader's duties while Vault holds the CA's keys. A *sync* checks that Vault has the active root,
+/// replaces the intermediate if it is due or cannot sign a trial leaf, and records it in the state. Only
+/// configure() changes an active root of the primary. Every step can be repeated, so the next leader
+/// completes what this one began. A sync runs at the start, every hour, when renewal is due, and when signing
+/// fails.
 ///
 /// Errors are kInternal and name Vault, except those about a request and those of the log. Destroying it
 /// drops pending callbacks. Threads: the loop's.
@@ -74,6 +75,9 @@ class VaultAuthority {
   struct Client;
   struct Plan;
   using PlanPtr = std::shared_ptr<Plan>;
+  struct Verdict {
+    Status fault;  ///< why the intermediate failed its trial
+  };
 
   Result<VaultPki*> pki_for(const model::CaConfig& config);
   void drop_unused_clients();
@@ -82,12 +86,13 @@ class VaultAuthority {
   void sync_in(Duration delay);
   void start_sync();
   void end_sync(const Status& status);
-  void await_renewal();
 
   Async<Unit> establish(model::CaConfig config, bool requested);
   Async<Unit> choose_root(const PlanPtr& plan);
   Async<Unit> choose_intermediate(const PlanPtr& plan);
-  Async<Unit> renew_intermediate(const PlanPtr& plan, bool delete_previous);
+  bool wants_renewal(const Plan& plan) const;
+  Async<Verdict> try_intermediate(const PlanPtr& plan);
+  Async<Unit> renew_intermediate(const PlanPtr& plan);
   Async<Unit> commit(const PlanPtr& plan);
   Async<Unit> delete_built_in_keys();
 
@@ -101,10 +106,11 @@ class VaultAuthority {
   Status failure_;
   std::uint64_t failed_syncs_ = 0;                            ///< in a row
   std::optional<Duration> sync_at_, synced_at_, renewed_at_;  ///< monotonic
-  Moment renewal_due_{};
+  Status rejection_;        ///< of the latest intermediate that a sync generated
+  Duration rejected_at_{};  ///< monotonic
   std::vector<Async<Unit>::Callback> await_next_, await_running_;
   UniqueFunction<void()> when_idle_;
-  const std::unique_ptr<env::Timer> sync_timer_, renewal_timer_, sweep_timer_;
+  const std::unique_ptr<env::Timer> sync_timer_, sweep_timer_;
   const std::unique_ptr<env::Workers> workers_;
 };
 

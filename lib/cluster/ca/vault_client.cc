@@ -6,6 +6,7 @@
 #include <iterator>
 #include <utility>
 
+#include "lib/foundation/base/backoff.h"
 #include "lib/foundation/base/go_time.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/env/computed_by.h"
@@ -14,7 +15,10 @@ namespace discovery::mesh {
 namespace {
 
 constexpr int kForbidden = 403;
-constexpr int kAbsent = 404;
+/// The node has not yet seen an earlier write, and has not processed the request.
+constexpr int kNotReplicated = 412;
+constexpr std::uint64_t kMaxReplicationRetries = 4;
+constexpr base::Backoff kReplicationBackoff{std::chrono::milliseconds(250), std::chrono::seconds(1)};
 /// After a timeout, callers fail at once while another request has been unanswered for this long.
 constexpr Duration kHangsAfter = std::chrono::seconds(1);
 constexpr Duration kTokenRetry = std::chrono::seconds(2);
@@ -75,7 +79,7 @@ Async<LoginAttempt> prepare_login(env::Workers& readers, env::Files& files,
 
 /// 412 and 429 ask for a retry.
 bool is_refusal(const Result<VaultReply>& reply) {
-  return reply.ok() && reply->status / 100 == 4 && reply->status != 412 && reply->status != 429;
+  return reply.ok() && reply->status / 100 == 4 && reply->status != kNotReplicated && reply->status != 429;
 }
 
 /// Vault locks out an AppRole or a user after five failures, and resets the count after 15 minutes without
@@ -126,6 +130,8 @@ struct VaultClient::Exchange {
   std::string body;
   Duration began{};
   int redirects_left = 2;
+  std::uint64_t retries = 0;
+  std::unique_ptr<env::Timer> retry;
   Done done;
   std::unique_ptr<health::WebRequest> request;
 };
@@ -332,7 +338,7 @@ void VaultClient::renew() {
     const VaultRequest request{"POST", "auth/token/renew-self", config_.vault_namespace};
     exchange(request, true, [this, request, used](Result<VaultReply> reply) {
       if (used != token_) return;
-      const bool refused = reply.ok() && reply->status / 100 == 4;
+      const bool refused = is_refusal(reply);
       reply = judge(request, std::move(reply));
       if (!reply.ok()) {
         if (config_.login) wants_login_ = refused;
@@ -393,6 +399,11 @@ void VaultClient::receive(std::list<Exchange>::iterator exchange, Result<http1::
     }
     response = invalid_argument("refused a redirect that is malformed or leads from https to http");
   }
+  if (response.ok() && response->status == kNotReplicated && exchange->retries < kMaxReplicationRetries) {
+    exchange->retry = env_.make_timer();
+    return exchange->retry->start(kReplicationBackoff.delay(exchange->retries++),
+                                  [this, exchange] { transmit(exchange); });
+  }
   Status failure;
   if (!response.ok()) failure = error(exchange->name + ": " + response.status().message());
   hanging_ = timed_out ? failure : Status();
@@ -405,8 +416,7 @@ void VaultClient::receive(std::list<Exchange>::iterator exchange, Result<http1::
 
 /// Only Vault's own error list is quoted: the page of a proxy could repeat the request's headers.
 Result<VaultReply> VaultClient::judge(const VaultRequest& request, Result<VaultReply> reply) const {
-  if (!reply.ok() || reply->status / 100 == 2 || (request.may_be_absent && reply->status == kAbsent))
-    return reply;
+  if (!reply.ok() || reply->status / 100 == 2) return reply;
   std::string what = request.method + " " + request.path + ": status " + std::to_string(reply->status);
   if (const hcl::Value* errors = reply->json.find("errors");
       errors != nullptr && errors->as_list() != nullptr) {
@@ -414,7 +424,9 @@ Result<VaultReply> VaultClient::judge(const VaultRequest& request, Result<VaultR
       if (each.as_string() != nullptr) what.append(": ").append(base::trim(*each.as_string()));
     }
   }
-  return error(std::move(what));
+  reply->error = error(std::move(what));
+  if (std::count(request.tolerated.begin(), request.tolerated.end(), reply->status) == 0) return reply->error;
+  return reply;
 }
 
 }  // namespace discovery::mesh

@@ -23,7 +23,7 @@ struct VaultRequest {
   std::string path;  ///< below /v1/, percent-encoded
   std::string vault_namespace{};
   hcl::Value::Object body{};
-  bool may_be_absent = false;  ///< 404 is an answer, not an error
+  std::vector<int> tolerated{};  ///< error statuses that are returned as replies
   Duration timeout = std::chrono::seconds(10);
 };
 
@@ -32,6 +32,7 @@ struct VaultReply {
   int status = 0;
   std::string body;
   hcl::Value json;  ///< null if the body is not JSON
+  Status error{};   ///< describes a tolerated status
 
   /// A member of the object `section`, such as "data"; null if there is none.
   const hcl::Value* find(std::string_view section, std::string_view name) const;
@@ -52,7 +53,7 @@ class VaultClient {
   static constexpr std::size_t kMaxReplyBytes = 256U << 10;
   static constexpr std::size_t kMaxCredentialBytes = 64U << 10;
 
-  /// A status other than 2xx is an error. Logs in first if that is needed.
+  /// A status other than 2xx is an error unless it is tolerated; 412 is retried. Logs in first if needed.
   Async<VaultReply> send(VaultRequest request);
 
   const model::VaultConfig& config() const noexcept { return config_; }

@@ -26,12 +26,15 @@ VaultRequest request_at(const VaultMount& mount, std::string method, const std::
   return {std::move(method), mount.path + "/" + path, mount.vault_namespace, std::move(body)};
 }
 
-/// Answers 404 if nothing is mounted there, and with an empty body if the engine has no certificate.
-VaultRequest certificate_request(const VaultMount& mount) {
-  VaultRequest request = request_at(mount, "GET", "ca/pem");
-  request.may_be_absent = true;
+/// A read to which 404 is an answer. Vault also gives it for an empty list.
+VaultRequest lookup_at(const VaultMount& mount, const std::string& path) {
+  VaultRequest request = request_at(mount, "GET", path);
+  request.tolerated = {404};
   return request;
 }
+
+/// Answers 404 if nothing is mounted there, and with an empty body if the engine has no certificate.
+VaultRequest certificate_request(const VaultMount& mount) { return lookup_at(mount, "ca/pem"); }
 
 bool is_unmounted(const VaultReply& reply) { return reply.status == 404; }
 
@@ -75,6 +78,28 @@ Async<VaultReply> best_effort(Async<VaultReply> step) {
   return Async<VaultReply>::pending([step = std::make_unique<Async<VaultReply>>(std::move(step))](auto done) {
     step->then([done = std::move(done)](const Result<VaultReply>&) mutable { done(VaultReply()); });
   });
+}
+
+/// Runs `undo` if `step` fails, and keeps the error of `step`.
+template <class T>
+Async<T> undone_on_failure(Async<T> step, std::function<Async<VaultReply>()> undo) {
+  return Async<T>::pending(
+      [step = std::make_unique<Async<T>>(std::move(step)), undo = std::move(undo)](auto done) {
+        step->then([undo, done = std::move(done)](Result<T> result) mutable {
+          if (result.ok()) return done(std::move(result));
+          undo().then([why = result.status(), done = std::move(done)](const auto&) mutable { done(why); });
+        });
+      });
+}
+
+/// The imported issuer that has this key; empty if there is none.
+std::string issuer_with_key(const VaultReply& imported, const std::string& key_id) {
+  const hcl::Value* const mapping = imported.find("data", "mapping");
+  if (mapping == nullptr || mapping->as_object() == nullptr) return {};
+  for (const hcl::Member& each : *mapping->as_object()) {
+    if (each.value.as_string() != nullptr && *each.value.as_string() == key_id) return each.key;
+  }
+  return {};
 }
 
 }  // namespace
@@ -123,97 +148,126 @@ Async<VaultReply> VaultPki::generate(const VaultMount& mount, const std::string&
   return client_.send(std::move(request));
 }
 
-Async<std::string> VaultPki::root_chain(Subject subject) {
+Async<std::string> VaultPki::root_chain() {
   const VaultMount& mount = config().root;
-  const auto create = [this, &mount,
-                       subject = std::move(subject)](const VaultReply& found) -> Async<std::string> {
-    if (!is_unmounted(found) && !base::trim(found.body).empty()) return tidy_pem(found.body);
-    const Duration ttl = config().rules.root_ttl;
-    Async<VaultReply> mounted = VaultReply();
-    if (is_unmounted(found))
-      mounted = client_.send(mount_request(
-          mount, "root", {ttl_field("max_lease_ttl", ttl), ttl_field("default_lease_ttl", ttl)}));
-    Async<VaultReply> generated =
-        and_then<VaultReply>(std::move(mounted), [this, &mount, subject](const VaultReply&) {
-          return generate(mount, "root/generate/internal", subject);
-        });
-    return and_then<std::string>(std::move(generated), [](const VaultReply& made) {
-      return tidy_pem(made.text("data", "certificate"));
-    });
-  };
-  Async<std::string> certificate = and_then<std::string>(client_.send(certificate_request(mount)), create);
-  return and_then<std::string>(std::move(certificate), [this, &mount](const std::string& root) {
-    return and_then<std::string>(client_.send(request_at(mount, "GET", "ca_chain")),
-                                 [root](const VaultReply& reply) {
-                                   const std::string chain = tidy_pem(reply.body);
-                                   return chain.starts_with(root) ? chain : root + chain;
-                                 });
+  return and_then<std::string>(client_.send(certificate_request(mount)),
+                               [this, &mount](const VaultReply& found) -> Async<std::string> {
+                                 std::string root = certificate_in(found);
+                                 if (root.empty()) return root;
+                                 return and_then<std::string>(
+                                     client_.send(request_at(mount, "GET", "ca_chain")),
+                                     [root](const VaultReply& reply) {
+                                       const std::string chain = tidy_pem(reply.body);
+                                       return chain.starts_with(root) ? chain : root + chain;
+                                     });
+                               });
+}
+
+/// Anyone may list issuers. A key without one awaits its certificate; the policy may hide it.
+Async<Unit> VaultPki::check_root_path_unused() {
+  return and_then<Unit>(
+      client_.send(lookup_at(config().root, "issuers?list=true")), [this](const VaultReply& issuers) {
+        VaultRequest request = lookup_at(config().root, "config/keys");
+        request.tolerated.push_back(403);
+        const bool has_issuer = issuers.find("data", "keys") != nullptr;
+        return and_then<Unit>(
+            client_.send(std::move(request)), [this, has_issuer](const VaultReply& keys) -> Result<Unit> {
+              if (!has_issuer && keys.text("data", "default").empty()) return Unit();
+              return client_.error("RootPKIPath " + base::go_quote(config().root.path) +
+                                   " is in use but has no default issuer; set one, or choose an unused path");
+            });
+      });
+}
+
+Async<std::string> VaultPki::generate_root(const Subject& subject) {
+  const VaultMount& mount = config().root;
+  Async<Unit> ready =
+      and_then<Unit>(client_.send(certificate_request(mount)), [this, &mount](const VaultReply& found) {
+        if (!is_unmounted(found)) return check_root_path_unused();
+        const Duration ttl = config().rules.root_ttl;
+        return and_then<Unit>(
+            client_.send(mount_request(
+                mount, "root", {ttl_field("max_lease_ttl", ttl), ttl_field("default_lease_ttl", ttl)})),
+            [](const VaultReply&) { return Unit(); });
+      });
+  return and_then<std::string>(std::move(ready), [this, &mount, subject](Unit) {
+    return and_then<std::string>(generate(mount, "root/generate/internal", subject),
+                                 [this](const VaultReply&) { return root_chain(); });
   });
 }
 
-Async<std::string> VaultPki::replace_intermediate(const Subject& subject, Signer signer,
-                                                  bool delete_previous) {
+/// The default issuer is read first, because an import may change it. Before Vault 1.11, an engine has only
+/// one issuer, and neither it nor its key has an ID.
+Async<Unit> VaultPki::replace_intermediate(const Subject& subject, Signer signer, Approver approve) {
   const VaultMount& mount = config().intermediate;
-  Async<Unit> replaced = and_then<Unit>(
-      generate(mount, "intermediate/generate/internal", subject),
-      [this, &mount, signer = std::move(signer), delete_previous](const VaultReply& key) -> Async<Unit> {
-        if (key.text("data", "csr").empty()) return client_.error("no CSR was returned for the intermediate");
-        Async<VaultReply> imported =
-            and_then<VaultReply>(signer(key.text("data", "csr")), [this, &mount](std::string certificate) {
-              return client_.send(request_at(mount, "POST", "intermediate/set-signed",
-                                             {field("certificate", std::move(certificate))}));
-            });
-        const std::string key_id = key.text("data", "key_id");
-        // Without this, each retry would leave another key behind while the signer refuses.
-        Async<VaultReply> cleaned = Async<VaultReply>::pending(
-            [this, &mount, key_id,
-             step = std::make_unique<Async<VaultReply>>(std::move(imported))](auto done) {
-              step->then([this, &mount, key_id, done = std::move(done)](Result<VaultReply> reply) mutable {
-                if (reply.ok() || key_id.empty()) return done(std::move(reply));
-                client_.send(request_at(mount, "DELETE", "key/" + base::percent_encode(key_id)))
-                    .then([why = reply.status(), done = std::move(done)](const auto&) mutable { done(why); });
-              });
-            });
-        return and_then<Unit>(std::move(cleaned), [this, key_id, delete_previous](const VaultReply& reply) {
-          return make_default(reply, key_id, delete_previous);
-        });
+  return and_then<Unit>(client_.send(lookup_at(mount, "config/issuers")),
+                        [this, &mount, subject, signer = std::move(signer),
+                         approve = std::move(approve)](const VaultReply& before) {
+                          Async<std::string> imported = and_then<std::string>(
+                              generate(mount, "intermediate/generate/internal", subject),
+                              [this, signer](const VaultReply& key) { return import_issuer(key, signer); });
+                          return and_then<Unit>(std::move(imported),
+                                                [this, approve, previous = before.text("data", "default")](
+                                                    const std::string& next) {
+                                                  return switch_issuer(previous, next, approve);
+                                                });
+                        });
+}
+
+/// Returns the new issuer's ID. A failure deletes the key, so that retries do not accumulate keys.
+Async<std::string> VaultPki::import_issuer(const VaultReply& key, const Signer& signer) {
+  if (key.text("data", "csr").empty()) return client_.error("no CSR was returned for the intermediate");
+  const VaultMount& mount = config().intermediate;
+  const std::string key_id = key.text("data", "key_id");
+  Async<VaultReply> imported =
+      and_then<VaultReply>(signer(key.text("data", "csr")), [this, &mount](std::string certificate) {
+        return client_.send(request_at(mount, "POST", "intermediate/set-signed",
+                                       {field("certificate", std::move(certificate))}));
       });
-  return and_then<std::string>(std::move(replaced), [this, &mount](Unit) {
-    return and_then<std::string>(client_.send(request_at(mount, "GET", "ca/pem")),
-                                 [](const VaultReply& reply) { return tidy_pem(reply.body); });
+  const auto set_up = [this, &mount, key_id](const VaultReply& reply) -> Async<std::string> {
+    if (key_id.empty()) return std::string();
+    const std::string issuer = issuer_with_key(reply, key_id);
+    if (issuer.empty()) return client_.error("the signed intermediate does not match the generated key");
+    // By default, Vault refuses a leaf that would outlive its issuer.
+    return and_then<std::string>(
+        best_effort(client_.send(request_at(mount, "POST", "issuer/" + base::percent_encode(issuer),
+                                            {field("leaf_not_after_behavior", std::string("truncate"))}))),
+        [issuer](const VaultReply&) { return std::string(issuer); });
+  };
+  return undone_on_failure(
+      and_then<std::string>(std::move(imported), set_up), [this, &mount, key_id]() -> Async<VaultReply> {
+        if (key_id.empty()) return VaultReply();
+        return client_.send(request_at(mount, "DELETE", "key/" + base::percent_encode(key_id)));
+      });
+}
+
+/// The issuer is approved as the default, so that a trial takes the same path and policy as real leaves.
+Async<Unit> VaultPki::switch_issuer(const std::string& previous, const std::string& next,
+                                    const Approver& approve) {
+  Async<Unit> approved = and_then<Unit>(make_default(next), [this, approve](const VaultReply&) {
+    return and_then<Unit>(client_.send(request_at(config().intermediate, "GET", "ca/pem")),
+                          [approve](const VaultReply& reply) { return approve(tidy_pem(reply.body)); });
+  });
+  if (previous.empty() || next.empty() || previous == next) return approved;
+  const auto restore = [this, previous, next] {
+    return and_then<VaultReply>(make_default(previous),
+                                [this, next](const VaultReply&) { return delete_issuer(next); });
+  };
+  return and_then<Unit>(undone_on_failure(std::move(approved), restore), [this, previous](Unit) {
+    return and_then<Unit>(best_effort(delete_issuer(previous)), [](const VaultReply&) { return Unit(); });
   });
 }
 
-Async<Unit> VaultPki::make_default(const VaultReply& imported, const std::string& key_id,
-                                   bool delete_previous) {
-  if (key_id.empty()) return Unit();  // before Vault 1.11, an engine has only one issuer
-  std::string issuer;
-  if (const hcl::Value* mapping = imported.find("data", "mapping");
-      mapping != nullptr && mapping->as_object()) {
-    for (const hcl::Member& each : *mapping->as_object()) {
-      if (each.value.as_string() != nullptr && *each.value.as_string() == key_id) issuer = each.key;
-    }
-  }
-  if (issuer.empty()) return client_.error("the signed intermediate does not match the generated key");
+/// Writes only a change: the first issuer of a path is its default already, whatever the policy allows.
+Async<VaultReply> VaultPki::make_default(const std::string& issuer) {
+  if (issuer.empty()) return VaultReply();
   const VaultMount& mount = config().intermediate;
-  const auto change = [this, &mount, issuer, delete_previous](const VaultReply& before) -> Async<Unit> {
-    const std::string previous = before.text("data", "default");
-    if (previous == issuer) return Unit();
-    Async<VaultReply> changed =
-        client_.send(request_at(mount, "POST", "config/issuers", {field("default", issuer)}));
-    if (delete_previous && !previous.empty())
-      changed = and_then<VaultReply>(std::move(changed), [this, previous](const VaultReply&) {
-        return best_effort(delete_issuer(previous));
+  return and_then<VaultReply>(
+      client_.send(request_at(mount, "GET", "config/issuers")),
+      [this, &mount, issuer](const VaultReply& current) -> Async<VaultReply> {
+        if (current.text("data", "default") == issuer) return VaultReply();
+        return client_.send(request_at(mount, "POST", "config/issuers", {field("default", issuer)}));
       });
-    return and_then<Unit>(std::move(changed), [](const VaultReply&) { return Unit(); });
-  };
-  // By default, Vault refuses a leaf that would outlive its issuer.
-  Async<VaultReply> shortening =
-      best_effort(client_.send(request_at(mount, "POST", "issuer/" + base::percent_encode(issuer),
-                                          {field("leaf_not_after_behavior", std::string("truncate"))})));
-  return and_then<Unit>(std::move(shortening), [this, &mount, change](const VaultReply&) {
-    return and_then<Unit>(client_.send(request_at(mount, "GET", "config/issuers")), change);
-  });
 }
 
 Async<VaultReply> VaultPki::delete_issuer(const std::string& issuer) {
@@ -240,10 +294,16 @@ Async<std::string> VaultPki::certificate_from(VaultRequest request) {
       });
 }
 
-Async<std::string> VaultPki::sign_leaf(std::string request) {
-  return certificate_from(
+/// The engine answers 400 if the issuer expires too soon, and 500 if it is revoked, disabled or lacks its
+/// key.
+Async<VaultPki::Signature> VaultPki::sign_leaf(std::string request) {
+  VaultRequest signing =
       request_at(config().intermediate, "POST", "sign/leaf-cert",
-                 {field("csr", std::move(request)), ttl_field("ttl", config().rules.leaf_ttl)}));
+                 {field("csr", std::move(request)), ttl_field("ttl", config().rules.leaf_ttl)});
+  signing.tolerated = {400, 500};
+  return and_then<Signature>(client_.send(std::move(signing)), [](const VaultReply& reply) {
+    return Signature{tidy_pem(reply.text("data", "certificate")), reply.error};
+  });
 }
 
 Async<std::string> VaultPki::sign_intermediate(std::string request, const Subject& subject) {
@@ -266,10 +326,9 @@ Async<VaultReply> VaultPki::unmount_intermediate() {
   return and_then<VaultReply>(
       client_.send(certificate_request(mount)), [this, &mount](const VaultReply& found) {
         const std::size_t expected = certificate_in(found).empty() ? 0 : 1;
-        VaultRequest list = request_at(mount, "GET", "keys?list=true");
-        list.may_be_absent = true;  // there is no key, or Vault is older than 1.11 and has one at most
+        // Vault before 1.11 has no such list, and one key at most.
         return and_then<VaultReply>(
-            client_.send(std::move(list)),
+            client_.send(lookup_at(mount, "keys?list=true")),
             [this, &mount, expected](const VaultReply& listed) -> Async<VaultReply> {
               const hcl::Value* const keys = listed.find("data", "keys");
               if (keys != nullptr && (keys->as_list() == nullptr || keys->as_list()->size() > expected))

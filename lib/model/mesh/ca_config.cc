@@ -10,9 +10,11 @@
 
 #include "lib/foundation/base/digest.h"
 #include "lib/foundation/base/go_time.h"
+#include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/hcl/hcl.h"
 #include "lib/model/config/shape.h"
+#include "lib/model/mesh/vault_config.h"
 
 namespace discovery::model {
 namespace {
@@ -175,6 +177,23 @@ Result<CaRules> check_ca_rules(const codec::Opaque& config) {
   if (Status status = check_ca_times(said); !status.ok()) return status;
   if (Status status = check_ca_key(said); !status.ok()) return status;
   return std::move(said);
+}
+
+std::vector<std::string> unknown_ca_settings(std::string_view provider, const codec::Opaque& config) {
+  const auto is_known = [&](const std::string& name) {
+    if (name == "cluster_id") return true;
+    if (provider == kVaultProvider) return is_vault_setting(name);
+    return name == "test_state" || std::any_of(kRuleFields.begin(), kRuleFields.end(), [&](const auto& rule) {
+             return base::equal_ignoring_case(name, rule.name);
+           });
+  };
+  std::vector<std::string> unknown;
+  const auto parsed = hcl::parse_json(config.json);
+  if (!parsed.ok() || parsed->as_object() == nullptr) return unknown;
+  for (const hcl::Member& member : *parsed->as_object()) {
+    if (!is_known(member.key)) unknown.push_back(member.key);
+  }
+  return unknown;
 }
 
 }  // namespace discovery::model

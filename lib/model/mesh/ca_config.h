@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include <discovery/status.h>
 #include <discovery/types.h>
@@ -47,5 +48,8 @@ Result<CaRules> read_ca_rules(const codec::Opaque& config);
 
 /// Reads and checks one. kInvalidArgument with Consul's text.
 Result<CaRules> check_ca_rules(const codec::Opaque& config);
+
+/// The names in a configuration that `provider` does not read.
+std::vector<std::string> unknown_ca_settings(std::string_view provider, const codec::Opaque& config);
 
 }  // namespace discovery::model

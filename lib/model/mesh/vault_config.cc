@@ -215,16 +215,10 @@ Result<VaultConfig> read_vault_config(const codec::Opaque& config) {
   return vault;
 }
 
-Status check_vault_update(const VaultConfig& previous, const VaultConfig& next) {
-  if (previous.root != next.root) return {};
-  const CaRules defaults, &before = previous.rules, &after = next.rules;
-  if (before.private_key_type != defaults.private_key_type &&
-      before.private_key_type != after.private_key_type)
-    return invalid_argument("cannot update the PrivateKeyType field without changing RootPKIPath");
-  if (before.private_key_bits != defaults.private_key_bits &&
-      before.private_key_bits != after.private_key_bits)
-    return invalid_argument("cannot update the PrivateKeyBits field without changing RootPKIPath");
-  return {};
+bool is_vault_setting(const std::string& name) {
+  return base::equal_ignoring_case(name, "SkipValidate") ||
+         std::any_of(kVaultSettings.begin(), kVaultSettings.end(),
+                     [&](std::string_view known) { return spells_setting(name, known); });
 }
 
 }  // namespace discovery::model

@@ -59,7 +59,7 @@ Result<VaultConfig> read_vault_config(const codec::Opaque& config);
 /// Renames the settings to the spelling of the API, which is the only one that Consul's servers read.
 codec::Opaque respell_vault_config(const codec::Opaque& config);
 
-/// kInvalidArgument if `next` asks for another kind of key than `previous` chose for the same root.
-Status check_vault_update(const VaultConfig& previous, const VaultConfig& next);
+/// Whether the provider reads a setting of this name, in either spelling.
+bool is_vault_setting(const std::string& name);
 
 }  // namespace discovery::model

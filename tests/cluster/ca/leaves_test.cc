@@ -231,6 +231,26 @@ TEST_CASE("a root of one's own is taken with its key", "[mesh]") {
             .message() == "error generating CA root certificate: tls: private key does not match public key");
 }
 
+TEST_CASE("a supplied root must be valid for the lifetime of a leaf", "[mesh]") {
+  World world;
+  const std::string id = world.authority()->active_root()->id;
+  const auto refusal = [&](Duration start) {
+    RootPlan plan{.rules = {}, .cluster_id = "mine", .unique = "x", .now = world.now() + start};
+    plan.rules.root_ttl = 100h;
+    const auto made = make_root(plan);
+    return world
+        .configure(R"({"PrivateKey":)" + codec::to_json(made->key.private_key) + R"(,"RootCert":)" +
+                   codec::to_json(made->key.root_cert) + "}")
+        .message();
+  };
+  CHECK_THAT(refusal(1h), Catch::Contains("not yet valid"));
+  CHECK_THAT(refusal(-99h), Catch::Contains("RootCert expires at"));
+  CHECK(world.authority()->active_root()->id == id);
+  CHECK(refusal(30s).empty());
+  world.simulation.run_for(101h);
+  CHECK(refusal(0s).empty());  // an expired root can be replaced
+}
+
 TEST_CASE("a provider's state is kept, and given back", "[mesh]") {
   World world;
   REQUIRE(world.configure(R"({"test_state":{"foo":"bar","n":1}})").ok());

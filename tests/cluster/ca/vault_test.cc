@@ -171,7 +171,7 @@ TEST_CASE_METHOD(VaultWorld, "the root rotates to Vault and back with cross-sign
 }
 
 TEST_CASE_METHOD(VaultWorld, "a failure at any step of a rotation to Vault changes nothing", "[vault]") {
-  const std::size_t failing = GENERATE(range<std::size_t>(1, 14));
+  const std::size_t failing = GENERATE(range<std::size_t>(1, 18));
   const model::CaRoot before = root();
   bool optional = false;
   vault.intercept = [&](const MockVault::Seen& seen) {
@@ -257,14 +257,70 @@ TEST_CASE_METHOD(VaultWorld, "changes in Vault are taken over", "[vault]") {
     CHECK(root().intermediate_certs.back() == other);
     CHECK(root().id == before.id);
   }
-  SECTION("lost paths are mounted again") {
-    vault.engines.clear();
-    CHECK_THAT(sign(), Contains("status 404"));
+  SECTION("an intermediate that is lost or cannot sign is replaced") {
+    vault.engines["leaves"].issuer.private_key.clear();
+    if (GENERATE(false, true)) vault.engines.erase("leaves");
+    CHECK_THAT(sign(), Contains("sign/leaf-cert: status"));
     simulation.run_for(5s);
     CHECK(sign() == kNoError);
-    CHECK(root().id != before.id);
-    CHECK_THAT(logged(), Contains("without cross-signing"));
+    CHECK(root().id == before.id);
   }
+  SECTION("an intermediate whose leaves do not verify is replaced within an hour") {
+    vault.engines["leaves"].issuer.private_key = *tls::make_private_key("ec", 256);
+    simulation.run_for(61min);
+    CHECK(root().signing_key_id != before.signing_key_id);
+  }
+}
+
+TEST_CASE_METHOD(VaultWorld, "Vault's root changes only on request", "[vault]") {
+  REQUIRE(configure(vault_settings(), "vault", true) == kNoError);
+  const model::CaRoot before = root();
+  SECTION("lost") {
+    vault.engines.erase("root");
+    CHECK_THAT(configure(vault_settings()), Contains("no longer holds the root"));
+  }
+  SECTION("replaced") { vault.engines["root"].issuer = new_root(); }
+  simulation.run_for(61min);
+  CHECK(times_logged("the intermediate cannot be renewed") == 1);
+  CHECK(vault.requests("POST root/root/generate/internal").size() == 1);
+  CHECK(sign() == kNoError);
+  CHECK(root().signing_key_id == before.signing_key_id);
+  CHECK(configure(vault_settings(), "vault", true) == kNoError);
+  CHECK(root().id != before.id);
+}
+
+TEST_CASE_METHOD(VaultWorld, "a Vault that signs no leaf is refused, and gets few intermediates", "[vault]") {
+  const int status = GENERATE(403, 500, 503);
+  const auto refuse = [status](const MockVault::Seen& seen) {
+    return http1::Response{seen.line.ends_with("sign/leaf-cert") ? status : 0};
+  };
+  vault.intercept = refuse;
+  CHECK_THAT(configure(vault_settings()), Contains("sign/leaf-cert: status " + std::to_string(status)));
+  CHECK(sign() == kNoError);
+  vault.intercept = nullptr;
+  REQUIRE(configure(vault_settings()) == kNoError);
+  vault.intercept = refuse;
+  CHECK(sign() != kNoError);
+  simulation.run_for(4min);
+  CHECK(vault.requests("POST root/root/sign-intermediate").size() == (status == 500 ? 2U : 1U));
+  vault.intercept = nullptr;
+  CHECK(sign() == kNoError);
+}
+
+TEST_CASE_METHOD(VaultWorld, "a Vault node that lags is asked again, but not forever", "[vault]") {
+  REQUIRE(configure(vault_settings()) == kNoError);
+  int lags = 2;
+  vault.intercept = [&](const MockVault::Seen&) { return http1::Response{lags-- > 0 ? 412 : 0}; };
+  CHECK(sign() == kNoError);
+  lags = 100;
+  CHECK_THAT(sign(), Contains("status 412"));
+}
+
+TEST_CASE_METHOD(VaultWorld, "settings that the provider does not read are logged", "[vault]") {
+  REQUIRE(configure(R"({"LeafTTL":"2h","leafcertttl":"2h"})", "consul") == kNoError);
+  REQUIRE(configure(vault_settings(R"("token":"TOKEN","LeafTTL":"2h","leaf_cert_ttl":"2h")")) == kNoError);
+  CHECK(times_logged("\"LeafTTL\" is ignored") == 2);
+  CHECK(times_logged("is ignored") == 2);
 }
 
 TEST_CASE_METHOD(VaultWorld, "names are checked before and after Vault signs", "[vault]") {
@@ -372,9 +428,9 @@ TEST_CASE_METHOD(VaultWorld, "a CA in Vault that ends too soon is reported", "[v
     engine.max_ttl = 80h;
     REQUIRE(configure(vault_settings()) == kNoError);
     CHECK(times_logged("sooner than RootCertTTL") == 1);
-    simulation.run_for(9h);
+    simulation.run_for(10h);
     CHECK(times_logged("the root expires at") == 1);
-    simulation.run_for(40h);
+    simulation.run_for(12h);
     CHECK(times_logged("the root expires at") == 1);
     CHECK(times_logged("generated an intermediate") == 1);
   }

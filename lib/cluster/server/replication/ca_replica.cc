@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "lib/cluster/ca/intermediate.h"
+#include "lib/cluster/ca/trial.h"
 #include "lib/cluster/server/replication/replicas.h"
 
 namespace discovery::server {
@@ -96,11 +97,15 @@ class CaReplica final : public Replica {
     round.send(ca_command({.verb = model::AuthorityVerb::kSignIntermediate, .request = request_.request}),
                [this, &round, id](const model::Outcome& outcome) {
                  request_purpose_.clear();
-                 install(round, {id,
-                                 request_.private_key,
-                                 primary_->active_root()->root_cert,
-                                 std::get<model::Names>(outcome.details->value()).at(0),
-                                 {}});
+                 const model::CaKey key{id,
+                                        request_.private_key,
+                                        primary_->active_root()->root_cert,
+                                        std::get<model::Names>(outcome.details->value()).at(0),
+                                        {}};
+                 const mesh::Trial trial{*primary_->active_root(), primary_->config.cluster_id,
+                                         round.environment().clock().wall()};
+                 round.run([trial, key] { return mesh::try_built_in_key(trial, key); },
+                           [this, &round, key] { install(round, key); });
                });
   }
 
