@@ -206,7 +206,10 @@ class AgentProcess {
       return level.status();
     for (const std::string& warning : loaded->warnings) log_->write(Level::kWarn, "agent", warning);
     for (const std::string_view key : config::waiting_for_restart(running_, loaded->config)) {
-      log_->write(Level::kWarn, "agent", std::string(key) + " takes effect after a restart");
+      const char* const effect = key.starts_with("connect.ca_")
+                                     ? " applies only to a new cluster; use `connect ca set-config`"
+                                     : " takes effect after a restart";
+      log_->write(Level::kWarn, "agent", std::string(key) + effect);
     }
     return config::reloaded(running_, loaded->config);
   }

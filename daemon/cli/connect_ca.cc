@@ -11,6 +11,7 @@
 #include "daemon/cli/reply.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_writer.h"
+#include "lib/model/mesh/ca_config.h"
 
 namespace discovery::cli {
 namespace {
@@ -93,6 +94,11 @@ class ConnectCaSetConfig final : public Command {
       warn(context, file_ + ": the field " + base::go_quote(name) + " is ignored");
     if (!force_ && truth_of(*config, "ForceWithoutCrossSigning") == "true")
       warn(context, file_ + ": ForceWithoutCrossSigning is ignored; use -force-without-cross-signing");
+    if (const rapidjson::Value* const settings = find_member(*config, "Config")) {
+      for (const std::string& name :
+           model::unknown_ca_settings(text_of(*config, "Provider"), {to_text(*settings)}))
+        warn(context, file_ + ": the CA setting " + base::go_quote(name) + " is ignored");
+    }
     Result<ApiClient> client = http_.connect(context.env);
     if (!client.ok()) return fail(context, client.status().message());
 
