@@ -398,7 +398,7 @@ class Actor {
 
   std::string other(const Words& w) {
     if (w[0] == "token") return json(agent_.set_token(w[1]).get());
-    if (w[0] == "leave") return json(agent_.leave().get());
+    if (w[0] == "leave") return json(agent_.leave({.timeout = std::chrono::seconds(20)}).get());
     if (w[0] == "reload") return json(agent_.reload().get());
     if (w[0] != "consul_only") return {};
     return object({{"nodes", json(registry_.nodes().get().status())},

@@ -116,7 +116,10 @@ TEST_CASE("A late survivor with a later term does not undo a recovery", "[raft][
   world.write("lost");
   for (std::size_t at = 2; at < 5; ++at) world.stop(at);
   for (std::size_t at = 0; at < 3; ++at) {
-    if (at == 2) world.write("two");
+    if (at == 2) {
+      world.simulation.run_for(15s);  // the others wait for it this long
+      world.write("two");
+    }
     world.places[at].recover = members;
     REQUIRE(world.start(at).ok());
   }
