@@ -67,8 +67,8 @@ class DirectoryStore final : public BackupStore {
     return unfinished_.empty() ? Status() : remove(unfinished_);
   }
 
-  /// Each backup overwrites the one unfinished file.
-  cloud::Step remove_leftovers() override { return Status(); }
+  /// Each backup overwrites its own unfinished file. That of 0.3 has no origin in its name.
+  cloud::Step remove_leftovers() override { return remove(names_.unfinished("")); }
 
  private:
   Status verify_file(const env::File& file, BackupFacts& facts) const {

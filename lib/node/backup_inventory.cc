@@ -29,7 +29,9 @@ std::unique_ptr<BackupStore> make_backup_store(env::Env& env, const agent::Confi
 /// restore, and for growth until old backups have given way.
 std::uint64_t backup_reserve(const BackupDisk& disk, std::uint64_t archive_bytes) {
   constexpr std::uint64_t kMaxGrowth = std::uint64_t{1} << 30, kFileOverhead = std::uint64_t{64} << 10;
-  return disk.holds_raft ? 3 * archive_bytes + std::min(disk.total_bytes / 4, kMaxGrowth) : kFileOverhead;
+  constexpr std::uint64_t kMinGrowth = std::uint64_t{32} << 20;
+  const std::uint64_t growth = std::min({kMinGrowth + 10 * archive_bytes, disk.total_bytes / 4, kMaxGrowth});
+  return disk.holds_raft ? 3 * archive_bytes + growth : kFileOverhead;
 }
 
 }  // namespace
@@ -78,10 +80,20 @@ bool BackupInventory::is_own(const BackupName& name) const {
   return known->second.origin == source_.node_id || known->second.origin == source_.cluster_id();
 }
 
+void BackupInventory::protect_newest(Duration period) {
+  const Duration now = env_.clock().monotonic();
+  if (const std::vector<BackupName> names = own(); now >= protected_until_ && !names.empty()) {
+    protected_ = names.back().text;
+    protected_until_ = now + period;
+  }
+}
+
 std::vector<BackupName> BackupInventory::own() const {
   std::vector<BackupName> names = listed_;
   std::erase_if(names,
                 [this](const BackupName& name) { return name.unix_seconds < epoch_ || !is_own(name); });
+  if (env_.clock().monotonic() < protected_until_)
+    std::erase_if(names, [this](const BackupName& name) { return name.text == protected_; });
   return names;
 }
 

@@ -61,6 +61,8 @@ class BackupInventory {
 
   /// Deletes old backups until `bytes` more leave Raft its reserve. kResourceExhausted if that is impossible.
   void make_room(std::uint64_t bytes, std::uint64_t now, const Then& then);
+  /// Keeps the newest backup for `period`, beyond the retention, unless an earlier one is still protected.
+  void protect_newest(Duration period);
   /// Applies the retention, removes leftovers and saves the index. Failures are warnings.
   void tidy(const BackupName& verified, const Done& done);
 
@@ -83,6 +85,8 @@ class BackupInventory {
   const std::string index_path_;  ///< empty: there is no data directory
   std::uint64_t epoch_ = 0;
   BackupIndex index_;
+  std::string protected_;
+  Duration protected_until_{};
   bool warned_of_others_ = false;
 
   // The worker uses these while an operation runs.

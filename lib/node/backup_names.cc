@@ -21,7 +21,7 @@ BackupName BackupNames::at(std::uint64_t unix_seconds) const {
 }
 
 std::string BackupNames::unfinished(const std::string& origin) const {
-  return prefix_ + "unfinished-" + origin + suffix_ + ".tmp";
+  return prefix_ + (origin.empty() ? "unfinished" : "unfinished-") + origin + suffix_ + ".tmp";
 }
 
 std::optional<BackupName> BackupNames::parse(std::string_view text) const {

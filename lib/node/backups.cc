@@ -239,8 +239,9 @@ void Backups::watch(Duration due, bool disk) {
                 [this, look] { source_.restores().then(lifetime_.guard(look)); });
 }
 
-/// After a restore, no stored backup holds the state.
+/// After a restore, no stored backup holds the state, and the newest one may be needed to undo it.
 void Backups::start_over() {
+  inventory_->protect_newest(interval_);
   resumed_ = true;
   unconfirmed_ = false;
   previous_name_.reset();

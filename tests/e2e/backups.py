@@ -369,6 +369,12 @@ def shared_target(bucket):
 
 def small_disk(_):
     os.mkdir("small")
+    run("mount", "-t", "tmpfs", "-o", "size=240m", "tmpfs", "small")
+    run("fallocate", "-l", "185M", "small/other")
+    server = Server("small", snapshot_dir="small/backups")
+    server.await_backups(2)  # small archives need no quarter of the disk
+    server.kill()
+    run("umount", "small")
     run("mount", "-t", "tmpfs", "-o", "size=96m", "tmpfs", "small")
     server = Server("small", snapshot_dir="small/backups")
     server.fill(4)
@@ -401,11 +407,13 @@ def rebuild(_):
     old = Server("old")
     old.put("/v1/kv/color", "blue")
     old.cli("snapshot", "save", "old.snap")
-    server = Server("rebuilt", snapshot_dir="backups", snapshot_interval="1h")
+    server = Server("rebuilt", snapshot_dir="backups", snapshot_interval="1h", snapshot_retain=1)
     server.await_log("saved a snapshot")
     server.cli("snapshot", "restore", "old.snap")
     until("a backup follows the restore", lambda: len(server.saved()), 2)
     expect("it has the restored state", b"blue" in gzip.decompress(pathlib.Path(server.saved()[1]).read_bytes()))
+    server.cli("snapshot", "restore", "old.snap")
+    until("the state before both restores stays", lambda: [os.path.exists(path) for path in server.saved()], [True, False, True])
 
 
 def refusals(bucket):
