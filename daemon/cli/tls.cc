@@ -189,8 +189,6 @@ class TlsCertCreate final : public Command {
     if (int{server_} + int{client_} + int{cli_} != 1)
       return fail(context, "Please provide either -server, -client, or -cli");
     if (!node_.empty() && !server_) return fail(context, "-node requires -server");
-    has_domain_ = !domain_.empty();
-    if (!has_domain_) domain_ = "consul";
     const Result<std::string> ca =
         base::decode_pem_file(read_bytes(ca_.empty() ? domain_ + "-agent-ca.pem" : ca_));
     if (!ca.ok()) return fail(context, "Error reading CA: ", ca.status());
@@ -216,22 +214,26 @@ class TlsCertCreate final : public Command {
   }
 
  private:
-  /// A certificate that is replaced passes on its names, unless the flags ask for another role, datacenter or
-  /// domain.
+  /// A certificate that is replaced supplies the datacenter and the other names, where no flag does.
   void add_names(const std::string& role) {
-    const std::vector<std::string> old =
+    std::vector<std::string> old =
         output_.empty() ? std::vector<std::string>() : names_in_file(output_ + ".pem");
-    const auto kept = std::ranges::find_if(old, [&](const std::string& name) {
-      return name.starts_with(role + "." + (datacenter_.empty() ? "" : datacenter_ + ".")) &&
-             (!has_domain_ || name.ends_with("." + domain_));
+    const auto previous = std::ranges::find_if(old, [&](const std::string& name) {
+      return name.starts_with(role + ".") && name.ends_with("." + domain_);
     });
-    if (datacenter_.empty()) datacenter_ = "dc1";
-    hosts_.insert(hosts_.begin(), kept != old.end() ? *kept : role + "." + datacenter_ + "." + domain_);
-    if (kept != old.end()) hosts_.insert(hosts_.end(), old.begin(), old.end());
+    const std::string own = previous != old.end() && datacenter_.empty()
+                                ? *previous
+                                : role + "." + (datacenter_.empty() ? "dc1" : datacenter_) + "." + domain_;
+    // A server's name gives access to Raft.
+    if (!server_ || (previous != old.end() && *previous != own))
+      std::erase_if(old, [](const std::string& name) {
+        return name.starts_with('*') || ("." + base::to_lower(name)).find(".server.") != std::string::npos;
+      });
+    if (hosts_.empty() && node_.empty()) hosts_ = std::move(old);
+    hosts_.insert(hosts_.begin(), own);
   }
 
-  std::string ca_, key_, node_, output_, datacenter_, domain_;
-  bool has_domain_ = false;
+  std::string ca_, key_, node_, output_, datacenter_, domain_ = "consul";
   std::vector<std::string> hosts_;
   int days_ = kCertificateDays;
   bool server_ = false, client_ = false, cli_ = false;

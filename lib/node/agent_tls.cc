@@ -188,8 +188,19 @@ Status AgentTls::load_for_checks(const agent::Config& config, const std::string&
 
 /// A failed trial proves nothing where the previous one failed too: the peers may trust other CAs.
 Status AgentTls::check_replacement(const Setup& next) const {
-  if (next.trial.ok() || !setup_.trial.ok()) return {};
-  return invalid_argument(next.trial.message() + "; the previous TLS settings stay in use");
+  // OpenSSL uses the system's clock, not the environment's.
+  const auto now = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
+  const auto is_invalid = [now](const diagnosis::Certificate& each) {
+    return each.kind != diagnosis::Symptom::kIssuedCertificate &&
+           (now < each.not_before || now >= each.not_after);
+  };
+  if (std::ranges::any_of(setup_.certificates, is_invalid)) return {};
+  const std::string kept = "; the previous TLS settings stay in use";
+  if (!next.trial.ok() && setup_.trial.ok()) return invalid_argument(next.trial.message() + kept);
+  const auto invalid = std::ranges::find_if(next.certificates, is_invalid);
+  if (invalid == next.certificates.end()) return {};
+  return invalid_argument("a certificate" + (invalid->source.empty() ? "" : " in " + invalid->source) +
+                          " has expired or is not valid yet" + kept);
 }
 
 void AgentTls::use(Setup setup) {

@@ -52,6 +52,11 @@ def renew(folder, role, address, mistakes):
     expect("a renewal keeps the names", names(folder), first_names)
     expect("the renewal is valid", (cli("validate", folder, "data.hcl")[0], cli(*reload)[0]), (0, 0))
     expect("it is in use", ssl.get_server_certificate((address, 8501)) != served)
+    os.mkdir(f"{folder}/https")
+    issue(f"{folder}/https", "-cli", "-days=-1")
+    Path(folder, "https.hcl").write_text(
+        f'tls {{ https {{ cert_file = "{folder}/https/agent.pem" key_file = "{folder}/https/agent-key.pem" }} }}')
+    expect("an expired HTTPS certificate is refused", "has expired" in cli(*reload)[1])
 
 
 def scenario():
@@ -61,6 +66,11 @@ def scenario():
     renew("c/server-1", "server", SERVER, [(["-server", "-days=-1"], "c", "expired"), (["-server"], "other", "issuer"),
                                            (["-server", "-dc=dc1"], "c", "hostname"), (["-client", "-dc=east"], "c", "hostname")])
     renew("c/client", "client", "127.0.0.21", [(["-client"], "other", "issuer")])
+    issue(".", "-server", "-additional-dnsname=client.dc1.consul", "-additional-dnsname=first")
+    issue(".", "-client")
+    expect("a client inherits no server's name", b"first" in names(".") and b"server" not in names("."))
+    issue(".", "-client", "-additional-dnsname=second")
+    expect("given names replace inherited ones", b"first" not in names("."))
 
     subprocess.run(["cc", "-shared", "-fPIC", "-xc", "-o", "no_random.so", "-"], input=NO_RANDOM, text=True, check=True)
     for command in ["keygen"], ["secure", "weak", SERVER], ["tls", "ca", "create"]:
