@@ -17,6 +17,7 @@ constexpr Duration kFullPause = std::chrono::milliseconds(100);
 /// Answers that wait for the disk. Who asks more than this gets none.
 constexpr std::size_t kMaxWaiting = 65536;
 constexpr Duration kShortestSilence = std::chrono::milliseconds(500);
+constexpr Duration kTimeForSurvivors = std::chrono::seconds(15);
 constexpr std::size_t kNoLimit = std::size_t{1} << 62;
 
 }  // namespace
@@ -447,12 +448,12 @@ void Core::note_survivor(const std::string& id, const Position& last) {
   const Position own = log_.last_before_recovery();
   if (own == log_.last() || !configuration().votes(id)) return;
   if (last.term > own.term + kRecoveryTermLeap / 2) leapt_.insert(id);
+  if (last > log_.last()) unanimous_until_ = now_ + kTimeForSurvivors;  // it should lead while it runs
   if (last > own && !leapt_.contains(id)) output_.changed |= !std::exchange(outranked_, true);
 }
 
 /// A majority of survivors need not have every committed entry, so it gives the others time to object.
 bool Core::awaits_all_survivors() {
-  constexpr Duration kTimeForSurvivors = std::chrono::seconds(15);
   if (log_.last_before_recovery() == log_.last() || votes_.size() >= configuration().voters()) return false;
   if (!unanimous_until_) unanimous_until_ = now_ + kTimeForSurvivors;
   return now_ < *unanimous_until_;

@@ -86,16 +86,17 @@ TEST_CASE("Survivors share a new ID, and a server outside the recovery keeps its
 }
 
 TEST_CASE("The survivor with the most entries leads, also against a majority", "[raft][identity]") {
-  World world(5, GENERATE(range(1U, 4U)));
+  World world(7, GENERATE(range(1U, 4U)));
   world.write("one");
   REQUIRE(world.agreed("one "));
   world.simulation.run_for(1s);
   std::vector<Server> members = world.places[0].node->core().configuration().servers;
-  members.resize(3);
-  for (std::size_t at = 0; at < 2; ++at) world.stop(at);
+  const std::size_t best = GENERATE(2U, 3U);
+  members.resize(2 * best - 1);  // of five, the last one stays down
+  for (std::size_t at = 0; at < best; ++at) world.stop(at);
   world.write("late");
-  for (std::size_t at = 2; at < 5; ++at) world.stop(at);
-  for (std::size_t at = 0; at < 3; ++at) {
+  for (std::size_t at = best; at < 7; ++at) world.stop(at);
+  for (std::size_t at = 0; at <= best; ++at) {
     world.places[at].recover = members;
     REQUIRE(world.start(at).ok());
     world.simulation.run_for(10s);
