@@ -82,7 +82,15 @@ std::optional<SyncUnit*> LocalState::refresh_alias(Duration now) {
   const health::AliasTarget target{
       .node = {}, .service_id = check.alias_of, .alias_id = id, .service_exists = exists};
   auto seen = health::evaluate_alias(target, checks);
-  return report(id, seen.health, std::move(seen.output), {}, now);
+  SyncUnit* const changed = report(id, seen.health, std::move(seen.output), {}, now);
+  // Mirroring an initial status is no result.
+  if (seen.health == health::Health::kCritical && (exists || check.alias_of.empty())) {
+    check.has_result = std::ranges::any_of(checks, [&](const model::CheckPtr& each) {
+      return each->check_id != id && each->status == model::kCritical &&
+             checks_.find(each->check_id)->second.has_result;
+    });
+  }
+  return changed;
 }
 
 std::vector<model::CheckPtr> LocalState::checks_for(const SyncUnit* service) const {

@@ -220,7 +220,7 @@ void NodeAgent::take_up(StoredCheck stored) {
   };
   const std::string service = stored.record.service_id.str();
   if (!stored.spec) {
-    const auto unit = state_.set_maintenance(service, true, stored.record.notes, now());
+    const auto unit = state_.set_maintenance(service, true, stored.record.notes, now(), stored.token);
     return unit.ok() ? after_change(*unit) : warn(unit.status());
   }
   CheckSpec spec = *std::move(stored.spec);

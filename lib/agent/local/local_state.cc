@@ -404,6 +404,11 @@ void LocalState::add_check(SyncUnit& unit, const CheckSpec& spec, Shape shape, D
   check.kind = shape == Shape::kMaintenance ? model::CheckKind::kMaintenance : spec.kind();
   check.origin = spec.origin;
   check.service_id = record.service_id;
+  if (!known) check.has_result = shape == Shape::kMaintenance;
+  if (!known || check.token != spec.token) {
+    check.in_catalog = false;
+    check.has_new_token = !added;
+  }
   check.token = spec.token;
   check.ttl = check.kind == model::CheckKind::kTtl ? spec.ttl : Duration::zero();
   check.interval = spec.interval;
@@ -418,6 +423,7 @@ void LocalState::add_check(SyncUnit& unit, const CheckSpec& spec, Shape shape, D
     record.status = report->status;
     record.output = report->output;
     check.last_report = report->output;
+    check.has_result = true;
   } else if (!known && shape != Shape::kMaintenance && options_.before_restart != nullptr) {
     const auto& statuses = options_.before_restart->check_statuses;
     if (const auto last = statuses.find(id); last != statuses.end() &&
@@ -427,8 +433,6 @@ void LocalState::add_check(SyncUnit& unit, const CheckSpec& spec, Shape shape, D
   }
   if (!known) {
     check.history = {};
-    check.has_result = shape == Shape::kMaintenance;
-    check.in_catalog = false;
     check.successes = check.failures = 0;
     check.history.add(
         {.at = now, .to = health::History::index_of(record.status), .output = record.output.str()});

@@ -66,6 +66,7 @@ struct OwnCheck {
   bool dirty = false;          ///< the catalog has yet to hear of it
   bool borrows_token = false;  ///< its next push has its service's token, or for a node the agent's
   bool in_catalog = false;     ///< the catalog has accepted it at some time
+  bool has_new_token = false;  ///< the catalog's record may be that of another token
   bool denied = false;         ///< its last push was
   bool has_result = false;     ///< its status is not just the initial one
 };

@@ -357,7 +357,7 @@ void LocalState::reconcile_check(const HealthCheck& remote, std::uint64_t since)
   }
   auto& [id, check] = *found;
   check.seen = reconciliation_;
-  check.in_catalog = true;
+  check.in_catalog |= !check.has_new_token;
   if (check.version > since || check.dirty || !check.record) return;
   const bool same = deferred_.contains(id) ? same_without_output(*check.record, remote)
                                            : check.record->same_content(remote);

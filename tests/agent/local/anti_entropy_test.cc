@@ -372,6 +372,27 @@ TEST_CASE_METHOD(RevokedToken, "A refused token registers no check", "[anti_entr
   CHECK(catalog.services.contains("web"));
 }
 
+TEST_CASE_METHOD(RevokedToken, "A refused token redefines no check", "[anti_entropy]") {
+  model::CheckSpec check = ttl_check("service:web", 1s, "web");
+  revoked = check.token = "check";
+  ok(agent->register_check(check, {}));
+  world.run_for(5min);
+  CHECK(catalog.checks.at("service:web").status == "passing");
+}
+
+TEST_CASE_METHOD(RevokedToken, "An alias withdraws its service only after its target has failed",
+                 "[anti_entropy]") {
+  ok(agent->register_service(service_of("db", 1, {ttl_check("ttl", 24h)}), {}));
+  revoked = "service";
+  spec.checks.emplace_back().alias_service = "db";
+  ok(agent->register_service(spec, {}));
+  world.run_for(5min);
+  REQUIRE(catalog.services.contains("web"));
+  ok(agent->update_check("service:db", "critical", "down", {}));
+  world.run_for(1s);
+  check_stays_out();
+}
+
 TEST_CASE_METHOD(RevokedToken, "Maintenance mode outlives the service's token", "[anti_entropy]") {
   const std::string id = "_service_maintenance:web";
   revoked = "service";
