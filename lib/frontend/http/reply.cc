@@ -5,7 +5,6 @@
 #include "lib/foundation/deflate/gzip.h"
 #include "lib/frontend/http/rendering.h"
 #include "lib/model/backend.h"
-#include "lib/model/errors.h"
 
 namespace discovery::http {
 
@@ -108,9 +107,8 @@ void Reply::fail(const Status& failure, const FailureStatus& statuses) && {
 }
 
 int http_status(const Status& failure, const FailureStatus& statuses) {
-  std::string_view message = failure.message();
-  while (message.starts_with(model::kRelayedFailure)) message.remove_prefix(model::kRelayedFailure.size());
-  if (message == model::kTooManyWrites) return 503;
+  if (failure.code() == Code::kResourceExhausted && failure.message().ends_with(model::kTooManyWrites))
+    return 503;
   return model::exceeds_filter_limit(failure) ? 400 : http_status(failure.code(), statuses);
 }
 

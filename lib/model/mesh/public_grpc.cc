@@ -30,7 +30,7 @@ Result<std::string> login_response(const Result<Outcome>& outcome) {
   const Status& status = outcome.status();
   if (base::reason_of(status) == base::Reason::kNoAuthMethod) return invalid_argument(status.message());
   if (status.code() == Code::kInternal || status.code() == Code::kInvalidArgument)
-    return Status(Code::kUnauthenticated, status.message());
+    return base::failure(Code::kUnauthenticated, base::reason_of(status), status.message());
   if (!status.ok()) return status;
   const auto& token = std::get<AclTokenPtr>(std::get<AclRecords>(outcome->details->value()).at(0));
   std::string out, record;
@@ -73,7 +73,7 @@ Result<std::string> sign_response(const Result<Outcome>& outcome) {
   while (message.starts_with(kRelayedFailure)) message.remove_prefix(kRelayedFailure.size());
   if (message.starts_with("Rate limit reached")) return Status(Code::kResourceExhausted, status.message());
   if (status.code() == Code::kInternal && !message.starts_with("CA is uninitialized"))
-    return invalid_argument(status.message());
+    return base::failure(Code::kInvalidArgument, base::reason_of(status), status.message());
   if (!status.ok()) return status;
   std::string out;
   ProtobufWriter(out).field(2, std::get<Names>(outcome->details->value()).at(0));
