@@ -221,9 +221,9 @@ class TlsCertCreate final : public Command {
     const auto previous = std::ranges::find_if(old, [&](const std::string& name) {
       return name.starts_with(role + ".") && name.ends_with("." + domain_);
     });
-    const std::string own = previous != old.end() && datacenter_.empty()
-                                ? *previous
-                                : role + "." + (datacenter_.empty() ? "dc1" : datacenter_) + "." + domain_;
+    const bool keeps_name = previous != old.end() && datacenter_.empty();
+    if (datacenter_.empty()) datacenter_ = "dc1";
+    const std::string own = keeps_name ? *previous : role + "." + datacenter_ + "." + domain_;
     // A server's name gives access to Raft.
     if (!server_ || (previous != old.end() && *previous != own))
       std::erase_if(old, [](const std::string& name) {
