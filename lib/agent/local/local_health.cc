@@ -82,6 +82,7 @@ std::optional<SyncUnit*> LocalState::refresh_alias(Duration now) {
   const health::AliasTarget target{
       .node = {}, .service_id = check.alias_of, .alias_id = id, .service_exists = exists};
   auto seen = health::evaluate_alias(target, checks);
+  const bool had_result = check.has_result;
   SyncUnit* const changed = report(id, seen.health, std::move(seen.output), {}, now);
   // Mirroring an initial status is no result.
   if (seen.health == health::Health::kCritical && (exists || check.alias_of.empty())) {
@@ -90,6 +91,7 @@ std::optional<SyncUnit*> LocalState::refresh_alias(Duration now) {
              checks_.find(each->check_id)->second.has_result;
     });
   }
+  if (check.has_result && !had_result) touch_aliases(check);
   return changed;
 }
 

@@ -405,7 +405,11 @@ void LocalState::add_check(SyncUnit& unit, const CheckSpec& spec, Shape shape, D
   check.origin = spec.origin;
   check.service_id = record.service_id;
   if (!known) check.has_result = shape == Shape::kMaintenance;
-  if (!known || check.token != spec.token) {
+  const auto is_redefined = [&] {
+    return spec.origin != model::Origin::kConfig && check.token != spec.token &&
+           (check.ttl != spec.ttl || check.interval != spec.interval || !check.record->same_content(record));
+  };
+  if (!known || is_redefined()) {
     check.in_catalog = false;
     check.has_new_token = !added;
   }
@@ -480,7 +484,8 @@ SyncUnit* LocalState::set_state(OwnCheck& check, std::string_view status, std::s
                                 Duration now, const model::Evidence& evidence) {
   if (options_.discard_output) output = {};
   // The first failure changes no status, but decides on a withdrawal.
-  const bool urgent = !std::exchange(check.has_result, true) && check.denied;
+  const bool is_first = !std::exchange(check.has_result, true), urgent = is_first && check.denied;
+  if (is_first && check.kind != model::CheckKind::kAlias) touch_aliases(check);
   if (check.record->status == status && check.record->output == output && !urgent) return nullptr;
   const bool output_only = check.record->status == status;
   if (!output_only) {

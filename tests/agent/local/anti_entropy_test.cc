@@ -388,7 +388,7 @@ TEST_CASE_METHOD(RevokedToken, "An alias withdraws its service only after its ta
   ok(agent->register_service(spec, {}));
   world.run_for(5min);
   REQUIRE(catalog.services.contains("web"));
-  ok(agent->update_check("service:db", "critical", "down", {}));
+  ok(agent->update_check("service:db", "critical", GENERATE("down", ""), {}));
   world.run_for(1s);
   check_stays_out();
 }
@@ -417,7 +417,8 @@ TEST_CASE_METHOD(RevokedToken, "A check whose own token is refused still counts"
   check.token = "check";
   check.status = "passing";
   ok(agent->register_check(check, {}));
-  revoked = "check";
+  revoked = check.token = GENERATE("check", "another");
+  ok(agent->register_check(check, {}));
   for (const char* status : {"critical", "passing"}) {
     report("extra", status);
     CHECK(catalog.checks.at("extra").status == status);
