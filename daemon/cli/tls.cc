@@ -204,6 +204,10 @@ class TlsCertCreate final : public Command {
         return old.ok() && *old == pem;
       };
       if (holds(".pem", *ca) || holds("-key.pem", *key)) return fail(context, "-output would replace the CA");
+      for (const std::string& name : names_in_file(output_ + ".pem")) {
+        if (name != "localhost" && name != "127.0.0.1" && std::ranges::find(hosts_, name) == hosts_.end())
+          warn(context, "the new certificate lacks the name " + base::go_quote(name));
+      }
       return exit_by(context, replace_pair(context, output_, certify({*ca, *key}, hosts_, days_)));
     }
     const std::string stem = datacenter_ + "-" + role + "-" + domain_ + "-";
@@ -222,10 +226,11 @@ class TlsCertCreate final : public Command {
       return name.starts_with(role + ".") && name.ends_with("." + domain_);
     });
     const bool keeps_name = previous != old.end() && datacenter_.empty();
-    if (datacenter_.empty()) datacenter_ = "dc1";
+    const bool names_datacenter = !datacenter_.empty();
+    if (!names_datacenter) datacenter_ = "dc1";
     const std::string own = keeps_name ? *previous : role + "." + datacenter_ + "." + domain_;
     // A server's name gives access to Raft.
-    if (!server_ || (previous != old.end() && *previous != own))
+    if (!server_ || (names_datacenter && std::ranges::find(old, own) == old.end()))
       std::erase_if(old, [](const std::string& name) {
         return name.starts_with('*') || ("." + base::to_lower(name)).find(".server.") != std::string::npos;
       });

@@ -194,10 +194,22 @@ Status AgentTls::check_replacement(const Setup& next) const {
     return each.kind != diagnosis::Symptom::kIssuedCertificate &&
            (now < each.not_before || now >= each.not_after);
   };
-  if (std::ranges::any_of(setup_.certificates, is_invalid)) return {};
+  const auto is_newly_invalid = [&](const diagnosis::Certificate& each) {
+    return is_invalid(each) &&
+           std::ranges::none_of(setup_.certificates, [&](const diagnosis::Certificate& old) {
+             return old.source == each.source && is_invalid(old);
+           });
+  };
+  // A failure that an expired certificate in use explains must not block other changes. That for RPC is
+  // first.
+  const bool keeps_expired = std::ranges::any_of(next.certificates, [&](const diagnosis::Certificate& each) {
+    return is_invalid(each) && !is_newly_invalid(each) &&
+           (each.kind == diagnosis::Symptom::kAgentCa || &each == &next.certificates.front());
+  });
   const std::string kept = "; the previous TLS settings stay in use";
-  if (!next.trial.ok() && setup_.trial.ok()) return invalid_argument(next.trial.message() + kept);
-  const auto invalid = std::ranges::find_if(next.certificates, is_invalid);
+  if (!next.trial.ok() && setup_.trial.ok() && !keeps_expired)
+    return invalid_argument(next.trial.message() + kept);
+  const auto invalid = std::ranges::find_if(next.certificates, is_newly_invalid);
   if (invalid == next.certificates.end()) return {};
   return invalid_argument("a certificate" + (invalid->source.empty() ? "" : " in " + invalid->source) +
                           " has expired or is not valid yet" + kept);

@@ -25,6 +25,7 @@ def issue(folder, *flags, authority="c"):
     status, text = cli("tls", "cert", "create", f"-ca={authority}/ca.pem", f"-key={authority}/ca-key.pem",
                        f"-output={folder}/agent", *flags)
     expect("a certificate", status == 0, seen=text)
+    return text
 
 
 def names(folder):
@@ -69,7 +70,7 @@ def scenario():
     issue(".", "-server", "-additional-dnsname=client.dc1.consul", "-additional-dnsname=first")
     issue(".", "-client")
     expect("a client inherits no server's name", b"first" in names(".") and b"server" not in names("."))
-    issue(".", "-client", "-additional-dnsname=second")
+    expect("a warning", 'lacks the name "first"' in issue(".", "-client", "-additional-dnsname=second"))
     expect("given names replace inherited ones", b"first" not in names("."))
 
     subprocess.run(["cc", "-shared", "-fPIC", "-xc", "-o", "no_random.so", "-"], input=NO_RANDOM, text=True, check=True)
