@@ -169,7 +169,11 @@ std::vector<Member> ClusterChoice::note_no_leader(const Challenger& challenger, 
   const auto found = servers_.find(challenger.name);
   if (found == servers_.end() || chosen(challenger.datacenter) != challenger.chosen) return {};
   Record& server = found->second;
-  if (!server.alive() || server.rival || !descends_from(server.cluster, challenger.chosen)) return {};
+  // A server that both clusters try to add may be counted for one that is already known as a rival.
+  const bool is_rival = std::ranges::any_of(servers_, [&](const auto& entry) {
+    return entry.second.rival && entry.second.cluster == server.cluster;
+  });
+  if (!server.alive() || is_rival || !descends_from(server.cluster, challenger.chosen)) return {};
   const Duration since = server.unopposed_since.value_or(now);
   server.unopposed_since = since;
   if (answered && now - since < kLongElection) return {};

@@ -124,6 +124,11 @@ TEST_CASE_METHOD(ChoosingAgent, "An agent follows a recovery once its cluster ha
     CHECK(sees(server_of(kOriginal, "d")) == "c");
     CHECK(sees(server_of("0000000020000110", "c")) == "c");  // a second recovery
   }
+  SECTION("a rival has gained a server") {
+    hears_leader();
+    sees(server_of(kRecovered, "d"));
+    CHECK(uses(choice.note_no_leader(choice.challengers().at(0), false, std::chrono::seconds(200))) == "ab");
+  }
   SECTION("it was an election") {
     hears_leader();
     CHECK(hears_no_leader(false, 200) == "ab");
