@@ -93,12 +93,13 @@ class ExecutorRunner final : public TermRunner, public std::enable_shared_from_t
       : executor_(std::move(executor)), work_(std::move(work)) {}
 
   void run(Term term, Returned returned) override {
+    auto owner = std::make_shared<Returned>(std::move(returned));
     {
       const std::lock_guard lock(mutex_);
-      returned_ = std::move(returned);
+      returned_ = owner;
     }
-    api::post_callback(*executor_,
-                       [self = shared_from_this(), term = std::move(term)] { self->begin(term); });
+    api::post_callback(
+        *executor_, [self = shared_from_this(), term = std::move(term), owner] { self->begin(term, owner); });
   }
 
   bool close(Duration /*patience*/) override {
@@ -107,21 +108,22 @@ class ExecutorRunner final : public TermRunner, public std::enable_shared_from_t
     // The executor may never run again.
     if (executor_->running_in_this_thread()) finish_if_ended();
     const std::lock_guard lock(mutex_);
-    return returned_ == nullptr;
+    return !returned_;
   }
 
   bool is_own_thread() override { return false; }
 
  private:
-  void begin(const Term& term) {
+  void begin(const Term& term, const std::shared_ptr<Returned>& owner) {
     const std::lock_guard calling(calling_);
     if (closed_ || !term.alive()) return finish_if_ended();
     set_result(std::nullopt);
     try {
-      work_(term).then(detail::AnyThread{
-          [self = shared_from_this()](const Result<Unit>& result) { self->on_ended(result.status()); }});
+      work_(term).then(detail::AnyThread{[self = shared_from_this(), owner](const Result<Unit>& result) {
+        self->on_ended(result.status(), owner);
+      }});
     } catch (...) {
-      on_ended(thrown_by(kLeaderFunction));
+      on_ended(thrown_by(kLeaderFunction), owner);
     }
   }
 
@@ -131,15 +133,17 @@ class ExecutorRunner final : public TermRunner, public std::enable_shared_from_t
   }
 
   /// The term lasts until the executor's current task, which may be the leader's work, has returned.
-  void on_ended(const Status& status) {
+  void on_ended(const Status& status, const std::shared_ptr<Returned>& owner) {
     set_result(status);
-    api::post_callback(*executor_, [self = shared_from_this()] { self->finish_if_ended(); });
+    api::post_callback(*executor_, [self = shared_from_this(), owner] { self->finish_if_ended(); });
   }
 
   void finish_if_ended() {
     std::unique_lock lock(mutex_);
-    if (!returned_ || !result_) return;
-    const Returned returned = std::exchange(returned_, nullptr);
+    const std::shared_ptr<Returned> owner = returned_ ? returned_->lock() : nullptr;
+    if (!owner || !result_) return;
+    returned_.reset();
+    const Returned returned = std::exchange(*owner, nullptr);
     const Status result = std::exchange(*result_, {});
     lock.unlock();
     returned(result);
@@ -149,8 +153,9 @@ class ExecutorRunner final : public TermRunner, public std::enable_shared_from_t
   const std::function<Async<Unit>(const Term&)> work_;
   std::recursive_mutex calling_;  ///< guards `closed_`; held while the function runs
   bool closed_ = false;
-  std::mutex mutex_;                         ///< guards the next two
-  Returned returned_;                        ///< of the term in progress
+  std::mutex mutex_;  ///< guards the next two
+  /// Of the term in progress. Its pending callbacks own it, because it owns the loop and so this runner.
+  std::optional<std::weak_ptr<Returned>> returned_;
   std::optional<Status> result_ = Status();  ///< empty while its operation runs
 };
 
