@@ -405,10 +405,7 @@ void LocalState::add_check(SyncUnit& unit, const CheckSpec& spec, Shape shape, D
   check.origin = spec.origin;
   check.service_id = record.service_id;
   if (!known) check.has_result = shape == Shape::kMaintenance;
-  const bool is_redefined =
-      known && spec.origin != model::Origin::kConfig && check.token != spec.token &&
-      (check.ttl != spec.ttl || check.interval != spec.interval || !check.record->same_content(record));
-  if (!known || is_redefined) {
+  if (!known || (spec.origin != model::Origin::kConfig && check.token != spec.token)) {
     check.in_catalog = false;
     check.has_new_token = !added;
   }

@@ -373,9 +373,11 @@ TEST_CASE_METHOD(RevokedToken, "A refused token registers no check", "[anti_entr
 }
 
 TEST_CASE_METHOD(RevokedToken, "A refused token redefines no check", "[anti_entropy]") {
-  model::CheckSpec check = ttl_check("service:web", 1s, "web");
+  model::CheckSpec check = ttl_check("ttl", GENERATE(Duration(1s), Duration(24h)), "web");
+  check.id = "service:web";
   revoked = check.token = "check";
   ok(agent->register_check(check, {}));
+  report("service:web", "critical");
   world.run_for(5min);
   CHECK(catalog.checks.at("service:web").status == "passing");
 }
@@ -418,6 +420,7 @@ TEST_CASE_METHOD(RevokedToken, "A check whose own token is refused still counts"
   check.status = "passing";
   ok(agent->register_check(check, {}));
   revoked = check.token = GENERATE("check", "another");
+  check.origin = model::Origin::kConfig;
   ok(agent->register_check(check, {}));
   for (const char* status : {"critical", "passing"}) {
     report("extra", status);
