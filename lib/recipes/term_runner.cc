@@ -96,7 +96,7 @@ class ExecutorRunner final : public TermRunner, public std::enable_shared_from_t
     auto owner = std::make_shared<Returned>(std::move(returned));
     {
       const std::lock_guard lock(mutex_);
-      returned_ = owner;
+      returned_ = kept_ = owner;
     }
     api::post_callback(
         *executor_, [self = shared_from_this(), term = std::move(term), owner] { self->begin(term, owner); });
@@ -117,7 +117,7 @@ class ExecutorRunner final : public TermRunner, public std::enable_shared_from_t
   void begin(const Term& term, const std::shared_ptr<Returned>& owner) {
     const std::lock_guard calling(calling_);
     if (closed_ || !term.alive()) return finish_if_ended();
-    set_result(std::nullopt);
+    set_result(std::nullopt, nullptr);
     try {
       work_(term).then(detail::AnyThread{[self = shared_from_this(), owner](const Result<Unit>& result) {
         self->on_ended(result.status(), owner);
@@ -127,15 +127,16 @@ class ExecutorRunner final : public TermRunner, public std::enable_shared_from_t
     }
   }
 
-  void set_result(std::optional<Status> result) {
+  void set_result(std::optional<Status> result, std::shared_ptr<Returned> kept) {
     const std::lock_guard lock(mutex_);
     result_ = std::move(result);
+    kept_ = std::move(kept);
   }
 
   /// The term lasts until the executor's current task, which may be the leader's work, has returned.
   void on_ended(const Status& status, const std::shared_ptr<Returned>& owner) {
-    set_result(status);
-    api::post_callback(*executor_, [self = shared_from_this(), owner] { self->finish_if_ended(); });
+    set_result(status, owner);
+    api::post_callback(*executor_, [self = shared_from_this()] { self->finish_if_ended(); });
   }
 
   void finish_if_ended() {
@@ -153,9 +154,10 @@ class ExecutorRunner final : public TermRunner, public std::enable_shared_from_t
   const std::function<Async<Unit>(const Term&)> work_;
   std::recursive_mutex calling_;  ///< guards `closed_`; held while the function runs
   bool closed_ = false;
-  std::mutex mutex_;  ///< guards the next two
-  /// Of the term in progress. Its pending callbacks own it, because it owns the loop and so this runner.
+  std::mutex mutex_;  ///< guards all below
+  /// Of the term in progress. It owns the loop and so this runner, so only a running operation owns it.
   std::optional<std::weak_ptr<Returned>> returned_;
+  std::shared_ptr<Returned> kept_;           ///< before and after the operation
   std::optional<Status> result_ = Status();  ///< empty while its operation runs
 };
 

@@ -28,6 +28,11 @@ class MainThreadExecutor final : public Executor {
     lock.unlock();
     for (const auto& task : tasks) task();
   }
+  void discard() {
+    std::unique_lock lock(mutex_);
+    const auto tasks = std::exchange(tasks_, {});
+    lock.unlock();
+  }
 
  private:
   const std::thread::id owner_ = std::this_thread::get_id();
@@ -115,6 +120,23 @@ TEST_CASE_METHOD(ThreadedSidecar, "a leader hands over although its executor no 
     REQUIRE(eventually([&] { return executor->run(), started.load(); }));
   }
   CHECK(wrote == blocks);
+  CHECK(Lock(value_of(sidecar->open_session().get()), "k").try_acquire().get().ok());
+  executor->run();
+}
+
+TEST_CASE_METHOD(ThreadedSidecar, "a leader hands over although its executor has discarded its tasks",
+                 "[shutdown]") {
+  const auto executor = std::make_shared<MainThreadExecutor>();
+  const auto agent = connect({.executor = executor});
+  {
+    bool started = false;
+    const Leadership leadership = value_of(lead_async(*agent, {.key = "k"}, [&](const Term&) -> Async<Unit> {
+      started = true;
+      return Unit{};
+    }));
+    REQUIRE(eventually([&] { return executor->run(), started; }));
+    executor->discard();
+  }
   CHECK(Lock(value_of(sidecar->open_session().get()), "k").try_acquire().get().ok());
   executor->run();
 }
