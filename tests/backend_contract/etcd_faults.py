@@ -325,6 +325,19 @@ def notices_watches_that_miss_changes(folder):
         until("the new stream works", functools.partial(value_of, actor, key), "last", 10)
 
 
+def polls_while_new_watches_are_silent_too(folder):
+    etcd = Etcd(folder)
+    relay = WatchDroppingRelay(etcd.hosts[0])
+    relay.stays_silent = True
+    etcd.set_key("k", "first")
+    actor = Actor(f"etcd://{relay.address}/app")
+    actor("watch_key", "k", "k")
+    for value, within in ("first", 10), ("noticed", 40), ("polled", 8), ("again", 8):
+        if value != "first":
+            etcd.set_key("k", value)
+        until("the view", lambda: value_of(actor, "k"), value, within)
+
+
 def audit_repairs_busy_ranges(folder):
     etcd = Etcd(folder)
     changes, actors = {"created": "new", "updated": "new", "deleted": None}, {}
@@ -454,4 +467,5 @@ LONG = [renews_through_the_proxy, renews_during_a_flood, tries_each_address_of_a
         follows_a_cluster_rebuilt_behind_the_proxy, many_watches_resume_together, a_refused_watch_ends_no_other,
         notices_watches_that_miss_changes, verifies_working_watches_in_few_requests,
         outlives_a_restart_behind_an_authenticated_proxy, a_large_watch_combines_changes, audit_repairs_busy_ranges,
-        audit_accepts_changes_and_compactions, audit_ends_a_revoked_watch_that_is_current]
+        audit_accepts_changes_and_compactions, audit_ends_a_revoked_watch_that_is_current,
+        polls_while_new_watches_are_silent_too]

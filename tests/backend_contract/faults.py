@@ -79,11 +79,12 @@ class Relay:
 class WatchDroppingRelay(Relay):
     """For HTTP/2 without TLS. After silence(), the streams that have had a response get no more data.
 
-    The next frame of a response that contains `drop` is lost.
+    The next frame of a response that contains `drop` is lost. With `stays_silent`, new streams deliver only their first frame.
     """
 
     def __init__(self, target):
         self.streams, self.silent, self.drop = set(), set(), None
+        self.stays_silent = False
         super().__init__(target)
 
     def silence(self):
@@ -97,7 +98,7 @@ class WatchDroppingRelay(Relay):
             body, stream, is_data = frames.read(int.from_bytes(head[:3], "big")), (source, head[5:]), head[3] == 0
             if is_data and self.drop and self.drop in body:
                 self.drop = None
-            elif not (is_data and stream in self.silent):
+            elif not (is_data and stream in (self.streams if self.stays_silent else self.silent)):
                 pieces.put((0, head + body))
             if is_data:
                 self.streams.add(stream)

@@ -1,5 +1,6 @@
 #include "lib/backends/etcd/watch_audit.h"
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -12,6 +13,10 @@ namespace {
 constexpr Duration kPauseBetweenRounds = std::chrono::seconds(10);
 /// How long an event may take after a read has shown its change.
 constexpr Duration kDeliveryTime = std::chrono::seconds(5);
+/// Replaces both while there are suspects. The pause is also at least four times as long as the reads.
+constexpr Duration kPollingStep = std::chrono::milliseconds(500);
+/// How often a new stream is tried for suspects, and how long one is remembered without a watch.
+constexpr Duration kSuspectPatience = std::chrono::minutes(1);
 /// A request is full with either. etcd visits every key of a span.
 constexpr std::size_t kSpansPerRequest = 64, kKeysPerRequest = 10'000;
 
@@ -23,12 +28,26 @@ WatchAudit::WatchAudit(Client& client, WatchStream& watches)
     : client_(client), watches_(watches), timer_(client.env().make_timer()) {}
 
 void WatchAudit::start() {
-  if (!std::exchange(running_, true)) timer_->start(kPauseBetweenRounds, [this] { begin_round(); });
+  if (!std::exchange(running_, true))
+    timer_->start(suspects_.empty() ? kPauseBetweenRounds : kPollingStep, [this] { begin_round(); });
+}
+
+Duration WatchAudit::now() const { return client_.env().clock().monotonic(); }
+
+void WatchAudit::forget_unwatched_suspects() {
+  if (suspects_.empty()) return;
+  for (const std::uint64_t number : watches_.running()) {
+    const auto suspect = suspects_.find(watches_.position(number)->span.key);
+    if (suspect != suspects_.end()) suspect->second = now();
+  }
+  std::erase_if(suspects_, [this](const auto& suspect) { return now() - suspect.second > kSuspectPatience; });
 }
 
 void WatchAudit::begin_round() {
   running_ = !watches_.empty();
   if (!running_) return;
+  round_began_ = now();
+  forget_unwatched_suspects();
   batch_size_ = kSpansPerRequest;
   // The user may have no permission for other keys than the watched ones.
   const KeySpan key{watches_.position(watches_.running().front())->span.key};
@@ -53,7 +72,10 @@ void WatchAudit::send_batch() {
     batch.push_back(due_.front());
     keys += at->ledger.keys() + at->ledger.unverified_changes();
   }
-  if (batch.empty()) return timer_->start(kDeliveryTime, [this] { end_round(); });
+  if (batch.empty()) {
+    read_time_ = now() - round_began_;
+    return timer_->start(suspects_.empty() ? kDeliveryTime : kPollingStep, [this] { end_round(); });
+  }
   client_.txn(txn, false, purpose(),
               lifetime_.guard([this, batch = std::move(batch)](const Result<TxnResponse>& response) {
                 on_batch(batch, response);
@@ -79,16 +101,31 @@ void WatchAudit::on_batch(const std::vector<std::uint64_t>& batch, const Result<
 }
 
 void WatchAudit::end_round() {
-  timer_->start(kPauseBetweenRounds, [this] { begin_round(); });
   for (const Check& check : std::exchange(checks_, {})) {
     WatchPosition* at = watches_.position(check.number);
-    if (at == nullptr || at->ledger.verify(check.actual)) continue;
-    const Status cause =
-        in_context("the watch of " + base::go_quote(at->span.key),
-                   {Code::kUnavailable, "it has missed a change or lags behind, so all watches start again"});
-    client_.env().log().write(Level::kWarn, "etcd", cause.message());
-    return watches_.fail(cause);
+    if (at == nullptr) continue;
+    const bool has_events = at->ledger.unverified_changes() > 0;
+    if (!at->ledger.verify(check.actual)) {
+      repair(check.number);
+    } else if (has_events) {
+      suspects_.erase(at->span.key);
+    }
   }
+  const Duration pause =
+      suspects_.empty() ? kPauseBetweenRounds : std::clamp(4 * read_time_, kPollingStep, kPauseBetweenRounds);
+  timer_->start(pause, [this] { begin_round(); });
+}
+
+void WatchAudit::repair(std::uint64_t number) {
+  const std::string key = watches_.position(number)->span.key;
+  const bool reopens = suspects_.empty() || now() >= next_reopening_;
+  suspects_[key] = now();
+  const Status cause = in_context("the watch of " + base::go_quote(key),
+                                  {Code::kUnavailable, "it has missed a change or lags behind"});
+  if (!reopens) return watches_.end(number, cause);
+  next_reopening_ = now() + kSuspectPatience;
+  client_.env().log().write(Level::kWarn, "etcd", cause.message() + ", so all watches start again");
+  watches_.fail(cause);
 }
 
 }  // namespace discovery::backends::etcd

@@ -3,7 +3,9 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "lib/backends/etcd/streams.h"
@@ -18,7 +20,7 @@ class Client;
 ///
 /// Each round reads the cluster's revision. For each watch that is not verified at it, it reads the number of
 /// keys and those that have changed, gives the events time to arrive, and compares. One request is in flight
-/// at a time. Threads: the loop's.
+/// at a time. After a miss, rounds follow quickly until that watch delivers again. Threads: the loop's.
 class WatchAudit {
  public:
   /// The references outlive it.
@@ -38,6 +40,9 @@ class WatchAudit {
   void send_batch();
   void on_batch(const std::vector<std::uint64_t>& batch, const Result<TxnResponse>& response);
   void end_round();
+  void repair(std::uint64_t number);
+  void forget_unwatched_suspects();
+  Duration now() const;
 
   Client& client_;
   WatchStream& watches_;
@@ -45,6 +50,9 @@ class WatchAudit {
   std::deque<std::uint64_t> due_;  // the watches that this round has yet to check
   std::size_t batch_size_ = 0;
   std::vector<Check> checks_;
+  std::map<std::string, Duration> suspects_;  // keys whose watch has missed a change, and when last watched
+  Duration round_began_{}, read_time_{};
+  Duration next_reopening_ = Duration::min();
   const std::unique_ptr<env::Timer> timer_;
   base::Lifetime lifetime_;
 };
