@@ -150,7 +150,6 @@ class Reader {
     std::vector<ServiceCheckBody> checks = std::move(body.checks);
     if (definition.value.find("check") != nullptr) checks.insert(checks.begin(), std::move(body.check));
     model::ServiceSpec spec;
-    spec.replace_existing_checks = true;
     spec.token = std::move(body.token);
     spec.origin = model::Origin::kConfig;
     for (ServiceCheckBody& one : checks) {

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <cctype>
-#include <map>
 #include <utility>
 #include <vector>
 
@@ -16,16 +15,6 @@ namespace {
 using model::CheckPtr;
 using model::CheckSpec;
 using model::ServiceSpec;
-
-/// The state that a check keeps, by id. The agent answers at once: it is called on its own loop.
-std::map<std::string, CheckPtr> states_of(model::LocalAgent& agent) {
-  std::map<std::string, CheckPtr> states;
-  agent.checks({}, {}).then([&](Result<std::vector<CheckPtr>> checks) {
-    if (!checks.ok()) return;
-    for (CheckPtr& check : *checks) states.emplace(check->check_id, std::move(check));
-  });
-  return states;
-}
 
 /// The id of a service's check, as the agent makes it up where none is given.
 std::string id_of(const ServiceSpec& service, std::size_t at) {
@@ -43,7 +32,10 @@ void Registrar::apply(Definitions definitions, bool drop_others) {
       if (!services.ok()) return;
       for (const model::AgentService& service : *services) services_.insert(std::string(service.service->id));
     });
-    for (const auto& [id, check] : states_of(agent_)) checks_.insert(id);
+    agent_.checks({}, {}).then([this](const Result<std::vector<CheckPtr>>& checks) {
+      if (!checks.ok()) return;
+      for (const CheckPtr& check : *checks) checks_.insert(check->check_id.str());
+    });
   }
   std::set<std::string> services;
   std::set<std::string> checks;
@@ -62,14 +54,6 @@ void Registrar::apply(Definitions definitions, bool drop_others) {
 }
 
 void Registrar::register_all(Definitions definitions) {
-  const std::map<std::string, CheckPtr> states = states_of(agent_);
-  std::vector<CheckPtr> kept;
-  const auto keep_state = [&](const std::string& id, CheckSpec& check) {
-    const auto at = states.find(id);
-    if (at == states.end()) return;
-    check.status = at->second->status;
-    if (check.ttl > Duration::zero()) kept.push_back(at->second);
-  };
   const auto log_failure = [this](const std::string& what) {
     return [this, what](const Result<Unit>& done) {
       if (done.ok()) return;
@@ -86,21 +70,12 @@ void Registrar::register_all(Definitions definitions) {
       definitions.services.begin(), definitions.services.end(),
       [&](const ServiceSpec& service) { return !needs_port.contains(service.service.id.str()); });
   for (ServiceSpec& service : definitions.services) {
-    for (std::size_t i = 0; i < service.checks.size(); ++i) keep_state(id_of(service, i), service.checks[i]);
     const std::string what = "cannot register the service " + std::string(service.service.id);
     agent_.register_service(std::move(service), {}).then(log_failure(what));
   }
   for (CheckSpec& check : definitions.checks) {
     const std::string id = check.id.empty() ? check.name : check.id;
-    keep_state(id, check);
     agent_.register_check(std::move(check), {}).then(log_failure("cannot register the check " + id));
-  }
-  // A TTL check has its output from whoever reported last.
-  for (const CheckPtr& check : kept) {
-    agent_
-        .update_check(std::string(check->check_id), std::string(check->status), std::string(check->output),
-                      {})
-        .then([](const Result<Unit>&) {});
   }
 }
 
