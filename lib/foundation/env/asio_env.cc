@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <thread>
 #include <unordered_map>
 #include <utility>
 
@@ -219,6 +220,20 @@ bool AsioEnv::run_some(Duration timeout) {
   if (io.run_one_for(timeout) == 0) return false;
   io.poll();
   return true;
+}
+
+void AsioEnv::run_nested(const std::function<bool()>& is_done) {
+  auto& io = parts_->loop->io;
+  parts_->loop->abandon_turn();
+  while (!is_done()) {
+    // Asio counts what a handler has posted only when it returns, so the loop can seem out of work.
+    if (io.stopped()) {
+      io.get_executor().on_work_started();
+      io.restart();
+    }
+    // Unlike run_one(), this takes over what the outer handler has posted.
+    if (io.poll_one() == 0) std::this_thread::sleep_for(std::chrono::milliseconds(1));
+  }
 }
 
 void AsioEnv::post(UniqueFunction<void()> task) {

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -9,6 +10,7 @@
 #include <discovery/env.h>
 #include <discovery/status.h>
 
+#include "lib/foundation/env/background_task.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/loop_tasks.h"
 
@@ -20,7 +22,7 @@ struct DetachedSocket;
 /// that one thread runs and that outlives it: then run(), stop() and run_some() are the host's business.
 /// Threads: create, use and destroy it and all that it made on one thread, or hand it over as a whole (e.g.
 /// set up, run() on another thread, join, destroy). post(), stop(), clock() and log() may be called from any.
-class AsioEnv final : public Env {
+class AsioEnv final : public Env, public TaskRegister {
  public:
   /// Takes clock, log and seed of `host`; where they are missing, uses the system's clocks, discards the log,
   /// and draws unpredictable random numbers. kUnavailable if the system gives no random numbers.
@@ -36,6 +38,8 @@ class AsioEnv final : public Env {
   /// Runs what is ready, waiting up to `timeout` for the first callback; returns whether there was one. For
   /// loops of one's own, e.g. in tests.
   bool run_some(Duration timeout);
+  /// Runs the loop from inside a callback that will never return, until `is_done`.
+  void run_nested(const std::function<bool()>& is_done);
 
   void post(UniqueFunction<void()> task) override;
   bool on_loop() const noexcept override;

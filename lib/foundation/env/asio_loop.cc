@@ -14,6 +14,15 @@ void AsioLoop::close() {
   own_.reset();
 }
 
+void AsioLoop::abandon_turn() {
+  if (begun_ < running_.size())
+    deferred_.insert(deferred_.begin(), running_.begin() + static_cast<std::ptrdiff_t>(begun_),
+                     running_.end());
+  running_.clear();
+  in_turn_ = false;
+  turn([] {});
+}
+
 void AsioLoop::defer(base::Ref<Deferred> work) {
   deferred_.push_back(std::move(work));
   if (!in_turn_ && deferred_.size() == 1) {
@@ -45,7 +54,7 @@ void AsioLoop::run_deferred() {
   constexpr int kRounds = 16;
   for (int round = 0; round < kRounds && !deferred_.empty(); ++round) {
     running_.swap(deferred_);
-    for (auto& work : running_) work->run_deferred();
+    for (begun_ = 0; begun_ < running_.size();) running_[begun_++]->run_deferred();
     running_.clear();
   }
   if (!deferred_.empty()) {

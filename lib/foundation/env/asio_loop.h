@@ -70,6 +70,9 @@ class AsioLoop : public std::enable_shared_from_this<AsioLoop> {
     in_turn_ = false;
   }
 
+  /// The present turn will never end. What it had yet to run is left to the next.
+  void abandon_turn();
+
   /// Runs `work->run_deferred()` after the present turn, or soon.
   void defer(base::Ref<Deferred> work);
 
@@ -98,6 +101,7 @@ class AsioLoop : public std::enable_shared_from_this<AsioLoop> {
   std::vector<base::Ref<Deferred>> running_;  // kept for its capacity
   std::vector<base::Ref<Outgoing>> outgoing_;
   std::vector<base::Ref<Outgoing>> flushing_;  // kept for its capacity
+  std::size_t begun_ = 0;                      // of `running_`
   bool flush_posted_ = false;
   bool in_turn_ = false;
   bool closed_ = false;

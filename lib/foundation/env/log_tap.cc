@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "lib/foundation/base/exiting.h"
 #include "lib/foundation/base/strings.h"
 
 namespace discovery::env {
@@ -67,6 +68,7 @@ LogTap::Subscription::~Subscription() {
 }
 
 void LogTap::write(Level level, std::string_view unit, std::string_view message) noexcept {
+  if (base::loop_is_exiting()) return;
   if (sink_) sink_->write(level, unit, message);
   if (level < followed_.load(std::memory_order_relaxed)) return;
   try {

@@ -23,6 +23,7 @@
 #include <discovery/env.h>
 #include <discovery/types.h>
 
+#include "lib/foundation/env/background_task.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/loop_tasks.h"
 #include "lib/foundation/env/random.h"
@@ -221,7 +222,7 @@ class Simulation {
 };
 
 /// One machine of a simulated world.
-class SimEnv final : public Env, private Clock, private LogSink {
+class SimEnv final : public Env, public TaskRegister, private Clock, private LogSink {
  public:
   SimEnv(Simulation& world, std::size_t number, std::string name, std::string address, std::uint64_t seed);
 
