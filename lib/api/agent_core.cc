@@ -151,6 +151,7 @@ void AgentCore::run_next() {
 void AgentCore::call_back(std::function<void()> callback) {
   if (forked()) return;  // it is the parent that is called back
   auto guarded = [callback = std::move(callback), weak = weak_from_this()] {
+    if (base::loop_is_exiting()) return;
     try {
       callback();
     } catch (...) {

@@ -26,6 +26,7 @@
 #include "lib/api/host_callback.h"
 #include "lib/api/service_owners.h"
 #include "lib/api/views.h"
+#include "lib/foundation/base/exiting.h"
 #include "lib/foundation/base/fork_mark.h"
 #include "lib/foundation/base/retry.h"
 #include "lib/foundation/env/env.h"
@@ -156,6 +157,7 @@ class Completion {
       timer.reset();
       forward.reset();
       stop.reset();
+      if (base::loop_is_exiting() && !callback.allows_any_thread()) return;
       if (!host || callback.allows_any_thread()) {
         try {
           callback(std::move(result));

@@ -3,7 +3,7 @@
 /// \file
 /// What exit() does for agents that are still running on their own thread. It waits briefly for the changes
 /// that they have begun. If OpenSSL is about to free its state, it also deregisters their services and stops
-/// them.
+/// them. In a callback on that thread, it deregisters the services and runs the loop itself.
 
 #include <functional>
 #include <memory>

@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <future>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <vector>
 
@@ -57,6 +58,22 @@ int end_callback_thread() {
   return 0;
 }
 
+/// Further callbacks would wait for the mutex.
+void exit_in_callback(bool of_watch) {
+  static std::mutex mutex;
+  const auto leave = [](const auto&) {
+    mutex.lock();
+    for (int i = 0; i < 50; ++i)
+      global_service.agent->kv().put("exit/" + std::to_string(i), "x").then([](const auto&) {
+        mutex.lock();
+      });
+    std::exit(0);  // NOLINT(concurrency-mt-unsafe): what is tested
+  };
+  auto watch = global_service.agent->registry().watch("a");
+  of_watch ? watch.on_change(leave) : global_service.agent->kv().put("first", "x").then(leave);
+  pause();
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -66,5 +83,6 @@ int main(int argc, char** argv) {
   Service local;
   (way == "local" ? local : global_service).start();
   local.registrations.clear();
+  if (way.starts_with("in-")) exit_in_callback(way == "in-watch");
   std::exit(0);  // NOLINT(concurrency-mt-unsafe): what is tested
 }

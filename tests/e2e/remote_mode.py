@@ -36,11 +36,14 @@ def check(program, library, folder):
     selection = [] if library == "client" else ["~[client_only]"]
     done = subprocess.run([f"{BUILD}/tests/remote_mode_{library}", *selection], env={**os.environ, **variables}, timeout=600)
     expect("the exit status", done.returncode, 0)
-    for way in ("global", "local", "openssl-first", "thread-exit") if library == "client" else ():
+    for way in ("global", "local", "openssl-first", "thread-exit", "in-watch", "in-completion") if library == "client" else ():
         secret = {"CONSUL_HTTP_TOKEN": "replaced"} if way == "thread-exit" else {}
         done = subprocess.run([f"{BUILD}/tests/exiting_service", way], env={**os.environ, **variables, **secret}, timeout=60)
         services = json.loads(agent.ask("GET", "/v1/agent/services", None, token).body)
         expect(f"the exit status and the services after {way}", (done.returncode, services.keys() & set("abcd")), (0, set()))
+        if way.startswith("in-"):
+            expect("its last writes", len(json.loads(agent.ask("GET", "/v1/kv/exit/?keys", None, token).body)), 50)
+            agent.ask("DELETE", "/v1/kv/exit/?recurse", None, token)
 
 
 if __name__ == "__main__":
