@@ -389,6 +389,20 @@ def by_change(folder):
         expect("it still serves", agent.request("GET", "/v1/status/leader")[0], 200)
 
 
+def checks_outlast_reloads(folder):
+    agent = ConfiguredAgent(folder, {"service": {"name": "web"}, "check": {"id": "top", "service_id": "web", "ttl": "2s"}})
+    agent.request("PUT", "/v1/agent/service/maintenance/web?enable=true")
+    agent.request("PUT", "/v1/agent/check/register", {"Name": "extra", "ServiceID": "web", "TTL": "1h"})
+    expect("the report", agent.request("PUT", "/v1/agent/check/pass/top")[0], 200)
+
+    def reload():
+        expect("the reload", agent.request("PUT", "/v1/agent/reload")[0], 200)
+        return json.loads(agent.request("GET", "/v1/agent/checks")[1])
+
+    expect("maintenance and added checks stay", set(reload()), {"top", "extra", "_service_maintenance:web"})
+    eventually("reloads do not extend a TTL", lambda: reload()["top"]["Status"] == "critical", interval=0.3)
+
+
 def _written(folder, config):
     path = os.path.join(folder, "next.json")
     with open(path, "w", encoding="utf-8") as file:
@@ -423,6 +437,7 @@ CASES = {
     "telemetry": telemetry,
     "log_level": log_level,
     "services and checks": services_and_checks,
+    "checks outlast reloads": checks_outlast_reloads,
     "watches": watches,
     "node_meta, discard_check_output": node_meta_and_output,
     "other keys wait for a restart": other_keys_wait,

@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "lib/foundation/base/reason.h"
+#include "lib/foundation/base/retry.h"
 #include "lib/foundation/env/log_tap.h"
 #include "lib/model/errors.h"
 
@@ -188,7 +189,7 @@ void AntiEntropy::start_push(SyncUnit& unit, Push&& push) {
   await(own_.query(model::ListNodeChecks{node_name_}),
         [this, &unit, number, push = std::move(push)](const Result<model::Answer>& answer) mutable {
           if (const auto* checks = answer.ok() ? std::get_if<model::Checks>(&answer->value()) : nullptr)
-            LocalState::keep_central_maintenance(unit, *checks);
+            state_.keep_central_maintenance(unit, *checks);
           send_push(unit, std::move(push), number);
         });
 }
@@ -198,7 +199,7 @@ void AntiEntropy::send_push(SyncUnit& unit, Push push, std::uint64_t number) {
   const auto* const entity = std::get_if<model::RegisterCommand>(&push.command);
   const bool as_agent = push.token.empty() && (entity == nullptr || !entity->service);
   // The registration's token may have been deleted, and the agent's may lack service:write.
-  const bool has_fallback = as_agent ? !unit.id.empty() : push.removal;
+  const bool has_fallback = as_agent ? !unit.id.empty() && own_.has_own_token() : push.removal;
   auto operation =
       send(has_fallback ? model::Command(push.command) : std::move(push.command), push.token, as_agent);
   await(std::move(operation), [this, &unit, number, as_agent, has_fallback,
@@ -384,6 +385,15 @@ Status AntiEntropy::status() const {
   return compare_failure_.ok()
              ? Status(Code::kUnavailable, "no cluster leader has confirmed the registration yet")
              : compare_failure_;
+}
+
+Status AntiEntropy::first_refusal() const {
+  for (const auto& [id, failure] : failures_) {
+    if (!base::is_outage(failure.status))
+      return {failure.status.code(),
+              (id.empty() ? "the node" : "service " + id) + ": " + failure.status.message()};
+  }
+  return base::is_outage(compare_failure_) ? Status() : compare_failure_;
 }
 
 void AntiEntropy::retry(const std::string& id) {

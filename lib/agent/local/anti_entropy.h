@@ -17,6 +17,7 @@
 #include "lib/agent/local/local_state.h"
 #include "lib/agent/local/own_requests.h"
 #include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/env/background_task.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/loop_tasks.h"
 #include "lib/model/answer.h"
@@ -94,6 +95,8 @@ class AntiEntropy {
   };
 
   bool waits_for_node(const SyncUnit& unit) const { return !node_denied_ && state_.needs_node_first(unit); }
+  /// Leaves out outages, which all agents would report at once.
+  Status first_refusal() const;
   void start_pushes();
   void start_push(SyncUnit& unit, Push&& push);
   void send_push(SyncUnit& unit, Push push, std::uint64_t number);
@@ -123,6 +126,7 @@ class AntiEntropy {
   void await(Async<T> operation, F result);
 
   env::Env& env_;
+  env::BackgroundTask task_{env_, "sync", [this] { return first_refusal(); }};
   model::Backend& backend_;
   LocalState& state_;
   const std::string node_name_;

@@ -250,6 +250,7 @@ void DefinitionStore::settle(Batch& batch) {
     ++failures;
     if (first == nullptr) first = &change->status;
   }
+  if (!batch.changes.empty()) task_.report(first != nullptr ? *first : Status());
   if (first == nullptr) return;
   env_.log().write(Level::kError, "agent",
                    "failed to save a registration: " + first->to_string() +

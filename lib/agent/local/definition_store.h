@@ -23,6 +23,7 @@
 #include <discovery/types.h>
 
 #include "lib/agent/local/stored_definition.h"
+#include "lib/foundation/env/background_task.h"
 #include "lib/foundation/env/env.h"
 
 namespace discovery::agent {
@@ -163,6 +164,7 @@ class DefinitionStore {
   std::string put_aside(const std::string& path, const Status& why);
 
   env::Env& env_;
+  env::BackgroundTask task_{env_, "files"};
   const std::string data_dir_;
   UniqueFunction<void(Reverted)> reverted_;
   std::set<std::string> present_;  // paths that are there, or will be

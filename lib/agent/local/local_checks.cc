@@ -51,7 +51,8 @@ void NodeAgent::on_check_added(const model::CheckSpec& spec, std::size_t max_out
     if (saved->second.expires != 0) initial_until_[spec.id] = saved->second.expires;
   } else if (store_ && !spec.status.empty()) {
     const auto now = std::chrono::floor<std::chrono::seconds>(env_.clock().wall().time_since_epoch());
-    if (spec.ttl > Duration::zero())
+    const bool is_reload = spec.origin == model::Origin::kConfig && initial_until_.contains(spec.id);
+    if (spec.ttl > Duration::zero() && !is_reload)
       initial_until_[spec.id] = (now + std::chrono::floor<std::chrono::seconds>(spec.ttl)).count();
     note_restart_change();
   }

@@ -8,6 +8,7 @@
 #include "lib/agent/local/local_agent.h"
 #include "lib/agent/proxycfg/reader.h"
 #include "lib/agent/proxycfg/shared_watches.h"
+#include "lib/foundation/env/background_task.h"
 #include "lib/foundation/env/log_tap.h"
 #include "lib/model/config/central_config.h"
 
@@ -79,10 +80,12 @@ class LocalProxies::Proxy final : private proxycfg::Observer {
   void invalidate() { central_.invalidate(); }
   std::string_view service() const { return proxycfg::represented_service(*registered_); }
   const proxycfg::SnapshotPtr& snapshot() const { return snapshot_; }
-  const Status& read_error() const { return central_error_.ok() ? watch_error_ : central_error_; }
+  const Status& read_error() const {
+    return central_task_.status().ok() ? watch_task_.status() : central_task_.status();
+  }
 
   void when_merged(UniqueFunction<void()> done) {
-    if (merged_ || !central_error_.ok()) return done();
+    if (merged_ || !central_task_.status().ok()) return done();
     waiters_.push_back(std::move(done));
     if (timeout_) return;
     timeout_ = owner_.env_.make_timer();
@@ -115,7 +118,7 @@ class LocalProxies::Proxy final : private proxycfg::Observer {
             return entry;
           });
       if (differs) result = merged;
-      record(central_error_, reader.status());
+      record(central_task_, reader.status());
       denial_ = reader.denial().message();
       return merged_ = reader.complete();
     });
@@ -134,7 +137,7 @@ class LocalProxies::Proxy final : private proxycfg::Observer {
         watch_ = owner_.manager_.watch(std::move(registration), *this);
       }
     }
-    if (merged_ || !central_error_.ok()) release_waiters();
+    if (merged_ || !central_task_.status().ok()) release_waiters();
   }
 
   model::ServicePtr with_exposed_checks(const model::ServicePtr& merged) {
@@ -142,10 +145,9 @@ class LocalProxies::Proxy final : private proxycfg::Observer {
     set_exposed_service(exposes ? merged->proxy->destination_service_id : std::string());
     if (!exposing_) return merged;
     auto proxy = std::make_shared<model::ConnectProxy>(*merged->proxy);
-    record(expose_error_,
-           owner_.exposed_.expose(owner_.agent_.check_ids(proxy->destination_service_id),
-                                  merged->address.empty() ? "127.0.0.1" : merged->address.str(),
-                                  proxy->expose.paths));
+    record(expose_task_, owner_.exposed_.expose(owner_.agent_.check_ids(proxy->destination_service_id),
+                                                merged->address.empty() ? "127.0.0.1" : merged->address.str(),
+                                                proxy->expose.paths));
     auto exposed = std::make_shared<model::ServiceInstance>(*merged);
     exposed->proxy = std::move(proxy);
     return exposed;
@@ -171,12 +173,11 @@ class LocalProxies::Proxy final : private proxycfg::Observer {
   }
 
   /// Logs a failure once.
-  void record(Status& last, const Status& now) const {
-    if (!now.ok() && now.message() != last.message()) {
+  void record(env::BackgroundTask& task, const Status& now) const {
+    if (task.report(now)) {
       env::log_event(owner_.env_.log(), Level::kWarn, "agent.proxycfg", "Proxy configuration is incomplete",
                      {{"service_id", id_}, {"error", now.message()}});
     }
-    last = now;
   }
 
   void wake_streams() {
@@ -186,10 +187,13 @@ class LocalProxies::Proxy final : private proxycfg::Observer {
     snapshot_ = snapshot;
     wake_streams();
   }
-  void on_status(const Status& status) override { record(watch_error_, status); }
+  void on_status(const Status& status) override { record(watch_task_, status); }
 
   LocalProxies& owner_;
   const std::string id_;
+  env::BackgroundTask central_task_{owner_.env_, "proxy", id_};
+  env::BackgroundTask watch_task_{owner_.env_, "proxy", id_};
+  env::BackgroundTask expose_task_{owner_.env_, "proxy", id_};
   model::ServicePtr registered_;
   std::string token_;
   model::Origin origin_ = model::Origin::kApi;
@@ -201,7 +205,6 @@ class LocalProxies::Proxy final : private proxycfg::Observer {
   std::optional<std::multimap<std::string, Proxy*>::iterator> exposing_;
   std::unique_ptr<proxycfg::ProxyWatch> watch_;
   proxycfg::SnapshotPtr snapshot_;
-  Status central_error_, watch_error_, expose_error_;
 };
 
 void LocalProxies::Stream::deliver() {

@@ -17,7 +17,10 @@ using model::Origin;
 void NodeAgent::keep_check(const CheckSpec& spec) {
   if (!store_ || restoring_) return;
   // What a TTL check's last report said goes with the check that it was of: a later one begins anew.
-  const bool keeps_state = spec.kind() == CheckKind::kTtl && spec.origin != Origin::kConfig;
+  // Nor may a saved report outlast a TTL that has become shorter.
+  const auto kept = kept_until_.find(spec.id);
+  const bool keeps_state = spec.kind() == CheckKind::kTtl && spec.origin != Origin::kConfig &&
+                           (kept == kept_until_.end() || kept->second - env_.clock().wall() <= spec.ttl);
   if (!keeps_state) kept_until_.erase(spec.id);
   if (spec.origin == Origin::kConfig) {  // the file is read again; what it replaces must not come back
     store_->erase_check(spec.id, spec.service_id);
@@ -66,11 +69,22 @@ void NodeAgent::keep_state(const std::string& id, bool changed, Async<Unit>::Cal
 
 std::optional<LocalState::LastWord> NodeAgent::recall(const std::string& id) {
   auto kept = kept_states_.extract(id);
-  if (kept.empty()) return std::nullopt;
+  if (kept.empty()) {
+    const auto initial = before_restart_.check_statuses.find(id);
+    if (initial == before_restart_.check_statuses.end() || initial->second.expires == 0 ||
+        (initial->second.status != model::kPassing && initial->second.status != model::kWarning))
+      return std::nullopt;
+    const std::chrono::seconds left =
+        std::chrono::seconds(initial->second.expires) -
+        std::chrono::floor<std::chrono::seconds>(env_.clock().wall().time_since_epoch());
+    return LocalState::LastWord{
+        initial->second.status, {}, std::min<std::chrono::seconds>(left, std::chrono::years(1))};
+  }
   before_restart_.check_statuses.erase(id);  // the report counts, also if it has expired
   StoredState& state = kept.mapped();
   if (state.expires <= env_.clock().wall() || !model::is_check_status(state.status)) return std::nullopt;
-  return LocalState::LastWord{std::move(state.status), std::move(state.output)};
+  return LocalState::LastWord{std::move(state.status), std::move(state.output),
+                              state.expires - env_.clock().wall()};
 }
 
 Status NodeAgent::refuse_if_full() const {
@@ -143,6 +157,8 @@ RestartState NodeAgent::restart_state() const {
   }
   for (const auto& [id, unit] : state_.units()) {
     if (unit.service && unit.sidecar) state.sidecar_ports.emplace(id, unit.service->port);
+    if (unit.service && unit.central_maintenance)
+      state.central_maintenance.emplace(id, *unit.central_maintenance);
   }
   return state;
 }

@@ -258,6 +258,13 @@ Result<SyncUnit*> LocalState::register_service(ServiceSpec spec, Duration now) {
   unit.origin = spec.origin;
   unit.sidecar = spec.is_sidecar;
   if (!unchanged) mark_dirty(unit);
+  if (options_.before_restart != nullptr) {
+    const auto& saved = options_.before_restart->central_maintenance;
+    if (const auto found = saved.find(unit.id); found != saved.end()) {
+      unit.central_maintenance = std::make_shared<const HealthCheck>(found->second);
+      unit.withdrawal = SyncUnit::Withdrawal::kDone;
+    }
+  }
 
   std::set<std::string, std::less<>> unwanted;
   if (spec.replace_existing_checks) unwanted = unit.checks;
@@ -410,6 +417,7 @@ void LocalState::add_check(SyncUnit& unit, const CheckSpec& spec, Shape shape, D
     check.has_new_token = !added;
   }
   check.token = spec.token;
+  const bool keeps_deadline = known && spec.origin == model::Origin::kConfig && check.ttl == spec.ttl;
   check.ttl = check.kind == model::CheckKind::kTtl ? spec.ttl : Duration::zero();
   check.interval = spec.interval;
   check.reap_after = spec.deregister_critical_service_after;
@@ -418,12 +426,14 @@ void LocalState::add_check(SyncUnit& unit, const CheckSpec& spec, Shape shape, D
   if (spec.output_max_size > 0) {
     check.max_output = std::min(check.max_output, static_cast<std::size_t>(spec.output_max_size));
   }
-  check.last_report.clear();
+  if (!keeps_deadline) check.last_report.clear();
+  Duration ttl_left = check.ttl;
   if (const auto report = check.ttl > Duration::zero() && !known ? options_.recall(id) : std::nullopt) {
     record.status = report->status;
     record.output = report->output;
     check.last_report = report->output;
     check.has_result = true;
+    ttl_left = std::min(ttl_left, report->ttl_left);
   } else if (!known && shape != Shape::kMaintenance && options_.before_restart != nullptr) {
     const auto& statuses = options_.before_restart->check_statuses;
     if (const auto last = statuses.find(id); last != statuses.end() &&
@@ -441,7 +451,11 @@ void LocalState::add_check(SyncUnit& unit, const CheckSpec& spec, Shape shape, D
   unit.checks.insert(id);
   reaping_.clear(id);
   watch_critical(id, check, now);
-  check.ttl > Duration::zero() ? expiry_.set(id, later(now, check.ttl)) : expiry_.clear(id);
+  if (check.ttl == Duration::zero()) {
+    expiry_.clear(id);
+  } else if (!keeps_deadline) {
+    expiry_.set(id, later(now, ttl_left));
+  }
   if (!unchanged) mark_dirty(unit, id, check);
   if (check.kind == model::CheckKind::kAlias && spec.alias_node.empty()) {
     check.alias_of = spec.alias_service;

@@ -125,6 +125,7 @@ class LocalState {
   struct LastWord {
     std::string status;
     std::string output;
+    Duration ttl_left = Duration::max();
   };
   struct Options {
     std::size_t max_output = health::kDefaultMaxOutput;
@@ -143,7 +144,7 @@ class LocalState {
     UniqueFunction<void(const std::string&)> check_removed = [](const std::string&) {};
     /// Told the id of each own service that is gone.
     UniqueFunction<void(const std::string&)> service_removed = [](const std::string&) {};
-    /// The status of a check that is not a TTL check has changed.
+    /// The status of a check that is not a TTL check has changed, or SyncUnit::central_maintenance.
     UniqueFunction<void()> status_changed = [] {};
     /// What the agent knew before it was started. It outlives the state, and is empty after the start.
     const RestartState* before_restart = nullptr;
@@ -247,7 +248,7 @@ class LocalState {
   /// After push_done(): the catalog has applied it.
   void push_applied(SyncUnit& unit, const Push& push);
   /// Before a withdrawal: keeps what only the catalog has of the service, of the node's checks.
-  static void keep_central_maintenance(SyncUnit& unit, const model::Checks& remote);
+  void keep_central_maintenance(SyncUnit& unit, const model::Checks& remote);
   /// After push_done(): the token of `push` may not make its change. Returns whether another push should
   /// follow at once.
   bool push_denied(SyncUnit& unit, const Push& push);
@@ -293,7 +294,8 @@ class LocalState {
   OwnCheck* next_dirty_check(SyncUnit& unit);
   bool has_failed(const SyncUnit& unit, const std::string& check_id) const;
   void drop_dirty_checks(SyncUnit& unit);
-  /// False if the check may not borrow it, because that would register the check.
+  void set_central_maintenance(SyncUnit& unit, const model::CheckPtr& check);
+  /// False if that would register a check that has not failed.
   bool push_with_service_token(SyncUnit& unit, const std::string& check_id);
   Push deregistration(std::string token, std::string service_id, std::string check_id) const;
   model::RegisterCommand node_command() const;

@@ -130,7 +130,7 @@ bool LocalState::push_with_service_token(SyncUnit& unit, const std::string& chec
   const auto found = checks_.find(check_id);
   if (found == checks_.end() || found->second.service_id != unit.id) return false;
   OwnCheck& check = found->second;
-  if (!check.in_catalog && check.kind != model::CheckKind::kMaintenance) return false;
+  if (!check.in_catalog && !has_failed(unit, check_id)) return false;
   check.borrows_token = true;
   mark_dirty(unit, check_id, check);
   return true;
@@ -146,7 +146,7 @@ void LocalState::repeat_failed_checks(SyncUnit& unit) {
 void LocalState::push_applied(SyncUnit& unit, const Push& push) {
   if (push.whole) {
     unit.withdrawal = Withdrawal::kNone;
-    unit.central_maintenance = nullptr;
+    set_central_maintenance(unit, nullptr);
   }
   for (const std::string& id : push.checks) {
     const auto found = checks_.find(id);
@@ -174,9 +174,13 @@ bool LocalState::push_denied(SyncUnit& unit, const Push& push) {
   return borrows || unit.withdrawal == Withdrawal::kDue;
 }
 
+void LocalState::set_central_maintenance(SyncUnit& unit, const model::CheckPtr& check) {
+  if (std::exchange(unit.central_maintenance, check) != check) options_.status_changed();
+}
+
 void LocalState::keep_central_maintenance(SyncUnit& unit, const model::Checks& remote) {
   for (const model::CheckPtr& check : remote) {
-    if (check->service_id == unit.id && is_central_maintenance(*check)) unit.central_maintenance = check;
+    if (check->service_id == unit.id && is_central_maintenance(*check)) set_central_maintenance(unit, check);
   }
 }
 
@@ -195,7 +199,7 @@ std::optional<Push> LocalState::next_push(SyncUnit& unit) {
     }
     // The agent's own maintenance check, or its removal, has the same ID.
     if (unit.central_maintenance && unit.checks.contains(unit.central_maintenance->check_id.view()))
-      unit.central_maintenance = nullptr;
+      set_central_maintenance(unit, nullptr);
   }
   const bool whole_service = unit.dirty && unit.service;
   for (std::size_t i = 0; whole_service && i < unit.dirty_checks.size(); ++i) {
@@ -321,7 +325,7 @@ void LocalState::reconcile_service(SyncUnit& unit, const model::ServiceInstance&
   if (unit.version > since || unit.pushing || unit.dirty) return;
   if (unit.withdrawal == Withdrawal::kDone) {  // it was refused, or undone
     unit.withdrawal = Withdrawal::kNone;
-    unit.central_maintenance = nullptr;
+    set_central_maintenance(unit, nullptr);
   }
   if (unit.service && unit.service->enable_tag_override && unit.service->tags != remote.tags) {
     model::ServiceInstance service = *unit.service;

@@ -12,6 +12,8 @@ model::Read OwnRequests::own_read() const {
   return read;
 }
 
+bool OwnRequests::has_own_token() const { return tokens_ != nullptr && !tokens_->agent.empty(); }
+
 Async<model::Outcome> OwnRequests::apply(model::Command command) const {
   return backend_.apply(std::move(command), own_read().call);
 }

@@ -20,6 +20,8 @@ class OwnRequests {
   Async<model::Outcome> apply(model::Command command) const;
   Async<model::Answer> query(model::Query query, std::string datacenter = {}) const;
   std::unique_ptr<model::WatchHandle> watch(model::Query query, model::Sink& sink) const;
+  /// False if they use the default token.
+  bool has_own_token() const;
   /// The same backend without a token.
   OwnRequests anonymous() const { return {backend_, nullptr}; }
 

@@ -4,6 +4,7 @@
 
 #include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/codec/json_writer.h"
+#include "lib/model/catalog/describe_records.h"
 
 namespace discovery::agent {
 
@@ -18,6 +19,7 @@ template <class Archive, codec::Described<RestartState> R>
 void describe(Archive& archive, R& state) {
   archive.field("CheckStatuses", state.check_statuses);
   archive.field("SidecarPorts", state.sidecar_ports);
+  archive.field("CentralMaintenance", state.central_maintenance, {.omit_empty = true});
 }
 
 RestartStateFile::RestartStateFile(env::Env& env, std::string path, std::function<RestartState()> collect)
@@ -78,11 +80,11 @@ void RestartStateFile::write() {
   };
   const auto done = [this, job, pause] {
     written_ = job->status.ok() ? std::move(job->text) : std::string();
-    if (!std::exchange(failing_, !job->status.ok()) && failing_)
+    if (task_.report(job->status))
       env_.log().write(Level::kWarn, "agent", "cannot save the statuses of checks: " + job->status.message());
     constexpr Duration kRetryInterval = std::chrono::seconds(15);
-    changed_ = changed_ || failing_;
-    pause_then_write(failing_ ? kRetryInterval : pause);
+    changed_ = changed_ || !job->status.ok();
+    pause_then_write(job->status.ok() ? pause : kRetryInterval);
   };
   if (const Status begun = workers_->run(work, done); !begun.ok()) {
     job->status = begun;

@@ -7,7 +7,9 @@
 #include <memory>
 #include <string>
 
+#include "lib/foundation/env/background_task.h"
 #include "lib/foundation/env/env.h"
+#include "lib/model/catalog/records.h"
 
 namespace discovery::agent {
 
@@ -21,6 +23,7 @@ struct RestartState {
   std::map<std::string, Check> check_statuses{};        ///< by check ID
   std::map<std::string, std::int64_t> sidecar_ports{};  ///< by service ID
   std::map<std::string, std::int64_t> stored_ports{};   ///< of registrations in the data directory; not saved
+  std::map<std::string, model::HealthCheck> central_maintenance{};  ///< of withdrawn services, by their ID
 };
 
 /// Keeps a RestartState in one file, which is rewritten on a worker after each change. Without the file,
@@ -46,10 +49,11 @@ class RestartStateFile {
   void pause_then_write(Duration pause);
 
   env::Env& env_;
+  env::BackgroundTask task_{env_, "files"};
   const std::string path_;
   const std::function<RestartState()> collect_;
   std::string written_;  ///< the file's content
-  bool changed_ = false, busy_ = false, failing_ = false;
+  bool changed_ = false, busy_ = false;
   const std::unique_ptr<env::Timer> timer_;
   std::unique_ptr<env::Workers> workers_;
 };

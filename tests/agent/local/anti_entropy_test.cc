@@ -362,24 +362,28 @@ TEST_CASE_METHOD(RevokedToken, "A withdrawn service returns only with a valid to
   CHECK(catalog.checks.at("service:web").status == "passing");
 }
 
-TEST_CASE_METHOD(RevokedToken, "A refused token registers no check", "[anti_entropy]") {
+TEST_CASE_METHOD(RevokedToken, "A refused token registers no check until that fails", "[anti_entropy]") {
   model::CheckSpec check = ttl_check("extra", 24h, GENERATE("web", ""));
   revoked = check.token = "check";
   ok(agent->register_check(check, {}));
-  report("extra", "critical");
+  if (GENERATE(false, true)) report("extra", "passing");
   world.run_for(5min);
   CHECK_FALSE(catalog.checks.contains("extra"));
   CHECK(catalog.services.contains("web"));
+  report("extra", "critical");
+  CHECK(catalog.checks.at("extra").status == "critical");
 }
 
-TEST_CASE_METHOD(RevokedToken, "A refused token redefines no check", "[anti_entropy]") {
-  model::CheckSpec check = ttl_check("ttl", GENERATE(Duration(1s), Duration(24h)), "web");
+TEST_CASE_METHOD(RevokedToken, "A refused token redefines no check until that fails", "[anti_entropy]") {
+  model::CheckSpec check = ttl_check("ttl", 1h, "web");
   check.id = "service:web";
   revoked = check.token = "check";
   ok(agent->register_check(check, {}));
-  report("service:web", "critical");
+  report("service:web", "warning");
   world.run_for(5min);
   CHECK(catalog.checks.at("service:web").status == "passing");
+  world.run_for(55min + 1s);
+  CHECK(catalog.checks.at("service:web").status == "critical");
 }
 
 TEST_CASE_METHOD(RevokedToken, "An alias withdraws its service only after its target has failed",

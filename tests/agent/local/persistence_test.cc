@@ -148,6 +148,44 @@ TEST_CASE("What a TTL check said ends with its TTL", "[persistence]") {
   CHECK(m.check("c")->output.empty());
 }
 
+TEST_CASE("A restart does not extend a TTL", "[persistence]") {
+  Machine m;
+  const bool is_reported = GENERATE(true, false);
+  model::CheckSpec check = ttl_check("c", 12s);
+  if (!is_reported) check.status = "passing";
+  m.ok(m.agent->register_check(check, {}));
+  if (is_reported) m.ok(m.agent->update_check("c", "passing", "fine", {}));
+  m.world.run_for(8s);
+  m.crash();
+  CHECK(m.check("c")->status == "passing");
+  m.world.run_for(4s);
+  CHECK(m.check("c")->status == "critical");
+}
+
+TEST_CASE("The central maintenance of a withdrawn service outlives a restart", "[persistence]") {
+  Machine m;
+  model::ServiceSpec spec = service_of("web", 1, {ttl_check("ttl", 24h)});
+  spec.token = "deleted";
+  m.ok(m.agent->register_service(spec, {}));
+  const std::string id = "_service_maintenance:web";
+  model::HealthCheck& central = m.catalog.checks[id] = m.catalog.checks.at("service:web");
+  central.check_id = id;
+  central.type = "central-maintenance";
+  m.ok(m.agent->update_check("service:web", "passing", "", {}));
+  m.catalog.fate = [&m, judged = m.catalog.tokens.size()]() mutable {
+    const bool is_command = std::exchange(judged, m.catalog.tokens.size()) != m.catalog.tokens.size();
+    return is_command && m.catalog.tokens.back() == "deleted"
+               ? Status(Code::kUnauthenticated, "ACL not found")
+               : Status();
+  };
+  m.ok(m.agent->update_check("service:web", "critical", "", {}));
+  m.restart();
+  REQUIRE_FALSE(m.catalog.checks.contains(id));
+  spec.token = "valid";
+  m.ok(m.agent->register_service(spec, {}));
+  CHECK(m.catalog.checks.at(id).type == "central-maintenance");
+}
+
 TEST_CASE("What a TTL check said goes when it becomes a check of another kind", "[persistence]") {
   Machine m;
   m.ok(m.agent->register_check(ttl_check("c", 1h), {}));
