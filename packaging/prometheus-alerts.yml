@@ -33,6 +33,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Agents run different versions. Run `discoveryd doctor`."
+      - alert: DiscoverydTaskFailing
+        expr: consul_doctor_severity{check!~"audit|backup|certificate|disk|failure-tolerance|leader|non-voter|server|version"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A background task fails. Run `discoveryd doctor`."
+      - alert: DiscoverydTaskCritical
+        expr: consul_doctor_severity{check!~"audit|backup|certificate|disk|failure-tolerance|leader|non-voter|server|version"} == 2
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A background task fails. Run `discoveryd doctor`."
       - alert: DiscoverydDiskLow
         expr: consul_doctor_severity{check="disk"} == 1
         for: 5m

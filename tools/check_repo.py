@@ -34,6 +34,24 @@ COMMENT = re.compile(r"^\s*(?://|\*|/\*)")
 EXEMPT = ("tools/check_repo.py", "bench/side_by_side/", "tests/conformance/")
 TEXT = (".h", ".cc", ".py", ".sh", ".cmake", ".txt", "run", "setup", "test", "lint", "build", "format")
 
+# An agent's file that starts timers and logs failures reports to an env::BackgroundTask, or is listed here.
+AGENT_CODE = ("lib/node/", "lib/cluster/", "lib/agent/local/", "lib/audit/", "lib/foundation/")
+NEEDS_NO_TASK = {
+    "doctor finds its failures by a rule for the cluster, or by polling": """
+        node/backups node/cluster_bootstrap node/doctor ca/vault_authority ca/vault_client gossip/retry_join leader/autopilot
+        local/anti_entropy peering/stream raft/membership raft/node raft/node_recovery raft/node_storage raft/tcp_transport
+        server/server_apply""",
+    "it logs single events": """
+        node/cluster_leave node/cluster_member node/listeners leader/protection_reporter local/local_agent local/node_events
+        log/log_clock log/raft_log server/server""",
+}
+
+
+def lacks_task(path, text):
+    listed = tuple(f"/{name}.cc" for names in NEEDS_NO_TASK.values() for name in names.split())
+    return (path.startswith(AGENT_CODE) and not path.endswith(listed) and re.search(r"->start\(|run_after\(", text)
+            and re.search("Level::k(Warn|Error)", text) and ".report(" not in text)
+
 
 def check_file(path, text):
     """Yields (line number, what is wrong); the path is given from the root."""
@@ -45,6 +63,8 @@ def check_file(path, text):
             yield 1, "%d lines; a public header has less than %d" % (len(lines), MAX_PUBLIC_LINES)
         if path.endswith(".h") and not any(line.strip() == "#pragma once" for line in lines):
             yield 1, "no #pragma once"
+    if lacks_task(path, text):
+        yield 1, "recurring work that logs failures must report them to an env::BackgroundTask"
     for places, pattern, why in PATTERNS:
         if not path.startswith(places):
             continue
@@ -116,6 +136,7 @@ SELF_TEST = [  # (path, text, number of offences)
     ("daemon/main.cc", 'std::getenv("X"); std::exit(1); std::puts("");\n', 0),
     ("include/discovery/a.h", "#pragma once\n" + "\n" * 299, 1),
     ("include/discovery/a.h", "int x;\n", 1),
+    ("lib/node/a.cc", "timer_->start(pause, retry);\nlog(Level::kWarn, cause);\n", 1),
     ("tests/foundation/base/a_test.cc", 'TEST_CASE("a", "[!mayfail]") {}\nTEST_CASE("b", "[.]") {}\n', 2),
 ]
 

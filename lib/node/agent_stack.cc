@@ -18,6 +18,7 @@
 #include "lib/cluster/ca/guarded_leaves.h"
 #include "lib/cluster/ca/leaves.h"
 #include "lib/cluster/server/server.h"
+#include "lib/foundation/env/background_task.h"
 #include "lib/foundation/env/log_tap.h"
 #include "lib/foundation/metrics/pusher.h"
 #include "lib/frontend/http/api.h"
@@ -127,8 +128,8 @@ class WholeAgent final : public AgentStack {
             {env, loops_, config_, tls_, grpc_, {api_, state_, components_.server, chain_.http_limits()}}),
         gauges_(env, metrics_, components_.server, [this] { return front_ends_.http_counters(); }),
         backups_(env, metrics_, config_, make_backup_source(*role_, config_, identity_.self.node_id)),
-        doctor_({env, config_, identity_, metrics_, tls_, state_, control_, components_.server, pools_.get(),
-                 [this] { return backups_.health(); }, [this] { return audit_->health(); }}),
+        doctor_(
+            {env, config_, identity_, metrics_, tls_, state_, control_, components_.server, pools_.get()}),
         watches_(env, api_, *events_, agent_options_.checker.tls, agent_options_.checker.tls_unverified,
                  config_.proxies),
         listeners_({env, config_, tls_, metrics_, chain_.rate_limited(), front_ends_, host_.dns_over_udp,
@@ -472,6 +473,8 @@ class WholeAgent final : public AgentStack {
   FrontEnds front_ends_;
   Gauges gauges_;
   Backups backups_;
+  env::BackgroundTask backup_task_{env_, "backup", [this] { return backups_.health(); }};
+  env::BackgroundTask audit_task_{env_, "audit", [this] { return audit_->health(); }};
   Doctor doctor_;
   Watches watches_;
   std::shared_ptr<void> grpc_services_;

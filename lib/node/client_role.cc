@@ -8,6 +8,7 @@
 
 #include "lib/cluster/client/client_backend.h"
 #include "lib/cluster/client/rpc_accounting.h"
+#include "lib/foundation/env/background_task.h"
 #include "lib/node/acl_marker.h"
 #include "lib/node/agent_tokens.h"
 #include "lib/node/enrolment.h"
@@ -73,7 +74,13 @@ class ClientRole final : public Role {
   bool lacks_servers() override { return backend_->servers().alive() == 0; }
   std::string describe_missing_servers(const Pools& /*pools*/) const override { return kNoServers; }
   Status cluster_status() override {
-    return lacks_servers() ? Status(Code::kUnavailable, kNoServers) : Status();
+    if (lacks_servers()) return {Code::kUnavailable, kNoServers};
+    if (!certificate_failure().ok())
+      return {Code::kUnavailable, "auto_encrypt: this agent has no certificate"};
+    if (const Status calls = env::TaskRegister::status(parts_.env, "rpc"); !calls.ok())
+      return {Code::kUnavailable, "no server answers: " + calls.message()};
+    return backend_->defaults().current() ? Status()
+                                          : Status(Code::kUnavailable, "no server has answered yet");
   }
 
  private:

@@ -44,6 +44,7 @@ void Control::begin_reload(Async<Unit>::Callback done) {
 Status Control::take_over(Result<agent::Config> fresh) {
   reloading_ = false;
   Status status = fresh.ok() ? parts_.apply(std::move(*fresh)) : fresh.status();
+  reload_task_.report(status);
   if (!status.ok()) {
     parts_.env.log().write(Level::kError, "agent",
                            "the configuration is unchanged: " + std::string(status.message()));

@@ -11,6 +11,7 @@
 #include "lib/agent/local/config.h"
 #include "lib/cluster/auth/tokens.h"
 #include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/env/background_task.h"
 #include "lib/foundation/env/env.h"
 #include "lib/model/agent/agent_control.h"
 #include "lib/node/agent_host.h"
@@ -75,6 +76,7 @@ class Control final : public model::AgentControl {
   Status take_over(Result<agent::Config> fresh);
 
   Parts parts_;
+  env::BackgroundTask reload_task_{parts_.env, "reload"};
   bool reloading_ = false;
   base::Lifetime lifetime_;
 };

@@ -8,9 +8,11 @@
 #include <discovery/version.h>
 
 #include "lib/cluster/server/log/raft_log.h"
+#include "lib/foundation/env/background_task.h"
 #include "lib/foundation/env/log_tap.h"
 #include "lib/foundation/env/posix_files.h"
 #include "lib/model/mesh/authority.h"
+#include "lib/model/permission_watch.h"
 #include "lib/net/tls/certificate.h"
 #include "lib/node/certificates.h"
 #include "lib/node/exposure.h"
@@ -156,16 +158,49 @@ std::vector<diagnosis::Condition> Doctor::check_self() {
   std::vector<diagnosis::Condition> conditions =
       diagnosis::check_certificates(certificates(), expiry_thresholds(parts_.config), now());
   if (auto disk = check_disk()) conditions.push_back(*std::move(disk));
-  if (const Status backup = parts_.backup_health(); !backup.ok())
-    conditions.push_back({Symptom::kBackup, Severity::kWarning, {}, backup.message()});
-  if (const Status audit = parts_.audit_health(); !audit.ok())
-    conditions.push_back({Symptom::kAudit, Severity::kCritical, {}, audit.message()});
+  for (diagnosis::Condition& failure : check_tasks()) conditions.push_back(std::move(failure));
   if (std::string conflict = cluster_conflict(parts_.pools, parts_.server); !conflict.empty())
     conditions.push_back({Symptom::kOtherCluster, Severity::kCritical, {}, std::move(conflict)});
+  resolve_rights();
   const bool has_gossip_key = parts_.pools != nullptr && parts_.pools->encrypted();
-  for (diagnosis::Condition& risk : diagnosis::check_settings(exposure_of(parts_.config, has_gossip_key)))
+  for (diagnosis::Condition& risk :
+       diagnosis::check_settings(exposure_of(parts_.config, has_gossip_key, rights_)))
     conditions.push_back(std::move(risk));
   return conditions;
+}
+
+std::vector<diagnosis::Condition> Doctor::check_tasks() {
+  std::vector<diagnosis::TaskFailure> failures;
+  for (const env::TaskRegister::Entry& task : env::TaskRegister::read(parts_.env)) {
+    if (!task.status.ok()) failures.push_back({task.name, task.status.message(), task.failing_for});
+  }
+  return diagnosis::check_tasks(failures);
+}
+
+void Doctor::resolve_rights() {
+  if (resolving_ > 0) return;
+  const agent::AclTokensConfig& tokens = parts_.config.acl.tokens;
+  resolve({}, rights_.anonymous);
+  resolve(tokens.default_token, rights_.default_token);
+  resolve(tokens.dns.empty() ? tokens.default_token : tokens.dns, rights_.dns);
+}
+
+void Doctor::resolve(const std::string& token, std::shared_ptr<const acl::Authorizer>& rights) {
+  model::Read read;
+  read.call = {.token = token, .timeout = kInterval};
+  ++resolving_;
+  parts_.state.query(model::GetIdentity{}, std::move(read))
+      .then(lifetime_.guard([this, &rights](const Result<model::Answer>& answer) {
+        --resolving_;
+        if (answer.ok()) {
+          const acl::IdentityPtr identity = model::identity_in(*answer);
+          rights = identity
+                       ? identity->rights
+                       : std::make_shared<acl::Authorizer>(acl::Rules(), acl::Authorizer::Default::kAllow);
+        } else if (answer.status().code() == Code::kUnauthenticated) {
+          rights = std::make_shared<acl::Authorizer>(acl::Rules(), acl::Authorizer::Default::kDeny);
+        }
+      }));
 }
 
 std::optional<diagnosis::Condition> Doctor::check_disk() {
@@ -212,7 +247,7 @@ void Doctor::report(const std::vector<diagnosis::Problem>& problems) {
                    resolved ? "problem resolved" : "problem found", details);
   }
   metrics::Registry& registry = parts_.metrics;
-  for (const std::string_view check : diagnosis::kMonitoredChecks) {
+  for (const std::string_view check : diagnosis::monitored_checks()) {
     diagnosis::Severity worst = diagnosis::Severity::kAdvice;
     for (const diagnosis::Problem& problem : problems) {
       if (problem.check == check) worst = std::max(worst, problem.severity);

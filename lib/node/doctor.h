@@ -1,9 +1,9 @@
 #pragma once
 
 #include <chrono>
-#include <functional>
 #include <memory>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include <discovery/async.h>
@@ -14,10 +14,12 @@
 #include "lib/agent/diagnosis/self_check.h"
 #include "lib/agent/local/config.h"
 #include "lib/cluster/server/server.h"
+#include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/metrics/registry.h"
 #include "lib/model/agent/finding.h"
 #include "lib/node/agent_tls.h"
+#include "lib/node/exposure.h"
 #include "lib/node/pools.h"
 
 namespace discovery::node {
@@ -38,8 +40,6 @@ class Doctor {
     model::AgentControl& control;
     server::Server* server;  ///< null on a client agent
     Pools* pools;            ///< null: the agent is in none
-    std::function<Status()> backup_health;
-    std::function<Status()> audit_health;
   };
 
   static constexpr Duration kInterval = std::chrono::seconds(5);
@@ -57,6 +57,10 @@ class Doctor {
   /// Checks this agent, announces the result, and returns its facts followed by those of the others.
   std::vector<diagnosis::AgentFacts> survey(bool includes_others);
   std::vector<diagnosis::Condition> check_self();
+  std::vector<diagnosis::Condition> check_tasks();
+  /// A client agent may learn them only in time for the next check.
+  void resolve_rights();
+  void resolve(const std::string& token, std::shared_ptr<const acl::Authorizer>& rights);
   std::optional<diagnosis::Condition> check_disk();
   std::vector<diagnosis::Certificate> certificates();
   void report(const std::vector<diagnosis::Problem>& problems);
@@ -67,7 +71,10 @@ class Doctor {
   std::optional<diagnosis::Severity> disk_severity_;
   model::AuthorityPtr authority_;  ///< from which `mesh_certificates_` were read
   std::vector<diagnosis::Certificate> mesh_certificates_;
+  ImplicitRights rights_;
+  unsigned resolving_ = 0;
   const std::unique_ptr<env::Timer> timer_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace discovery::node

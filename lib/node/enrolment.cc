@@ -147,6 +147,7 @@ void Admissions::on_answer(const model::Answer& authority) {
     for (const model::CaRoot& root : one->roots) issued.roots += root.root_cert + "\n";
   }
   const Status status = parts_.tls.take(parts_.config, std::move(issued));
+  task_.report(status);
   if (status.ok()) return retry_->cancel();
   parts_.env.log().write(Level::kError, "agent.tls",
                          "failed to load the service mesh CA roots, will retry: " + status.message());
@@ -305,7 +306,7 @@ void IssuedCertificate::take(const Result<std::string>& identity) {
                            "failed to store this agent's certificate: " + stored.message());
     if (parts_.config.auto_config.enabled) status = stored;  // its next start depends on the file
   }
-  last_result_ = status;
+  task_.report(status);
   if (!status.ok()) {
     parts_.env.log().write(Level::kWarn, "agent.tls",
                            "failed to renew this agent's certificate: " + status.message());

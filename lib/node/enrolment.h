@@ -13,6 +13,7 @@
 #include "lib/cluster/rpc/enrolment.h"
 #include "lib/cluster/server/server.h"
 #include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/env/background_task.h"
 #include "lib/node/agent_tls.h"
 #include "lib/node/pools.h"
 
@@ -54,6 +55,7 @@ class Admissions final : private model::Sink {
   const Parts parts_;
   rpc::Enrolments calls_;
   Index roots_index_ = 0;
+  env::BackgroundTask task_{parts_.env, "enrolment", "loading the roots of the mesh CA"};
   base::Lifetime lifetime_;
   const std::unique_ptr<env::Timer> retry_;
   std::unique_ptr<model::WatchHandle> roots_;
@@ -86,7 +88,7 @@ class IssuedCertificate final : private model::Sink {
   /// known, or the agent's token has changed.
   void hurry();
   /// Why the servers have not issued a first certificate; ok if they have, or have not been asked yet.
-  Status failure() const { return issuer_.empty() ? last_result_ : Status(); }
+  Status failure() const { return issuer_.empty() ? task_.status() : Status(); }
 
  private:
   void renew_in(Duration pause);
@@ -102,7 +104,7 @@ class IssuedCertificate final : private model::Sink {
   std::string root_;            ///< likewise, of the mesh's root when it was seen last
   std::uint64_t failures_ = 0;  ///< in a row
   bool renewed_ = false;        ///< since the start
-  Status last_result_;
+  env::BackgroundTask task_{parts_.env, "enrolment"};
   base::Lifetime lifetime_;
   const std::unique_ptr<env::Timer> timer_;
   std::unique_ptr<model::WatchHandle> roots_;

@@ -40,6 +40,7 @@ void PeeringCertificate::request() {
 
 void PeeringCertificate::on_leaf(const Result<model::LeafAnswer>& answer) {
   const Status status = answer.ok() ? install(answer->leaf) : answer.status();
+  task_.report(status);
   if (status.ok()) {
     failures_ = 0;
   } else if (++failures_ % kSigningFailuresPerWarning == 0) {

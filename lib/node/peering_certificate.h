@@ -5,6 +5,7 @@
 #include <string>
 
 #include "lib/cluster/ca/leaves.h"
+#include "lib/foundation/env/background_task.h"
 #include "lib/node/agent_tls.h"
 
 namespace discovery::node {
@@ -30,6 +31,7 @@ class PeeringCertificate {
   Status install(const model::LeafPtr& leaf);
 
   const Parts parts_;
+  env::BackgroundTask task_{parts_.env, "peering", "the server certificate"};
   mesh::Leaves leaves_;
   const std::unique_ptr<env::Timer> timer_;
   model::LeafPtr installed_;

@@ -9,6 +9,7 @@
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/ip_address.h"
 #include "lib/foundation/base/reason.h"
+#include "lib/foundation/base/retry.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/node/cluster_probe.h"
 #include "lib/node/exposure.h"
@@ -219,7 +220,7 @@ void Pools::join_at_start(Part& part) {
       [this, &part, join_pool](const auto&, auto done) {
         part.joiner->attempt(join_pool,
                              [this, &part, done = std::move(done)](Result<std::size_t> joined) mutable {
-                               end_join_attempt(part);
+                               end_join_attempt(part, joined.status());
                                done(std::move(joined));
                              });
       },
@@ -238,15 +239,14 @@ void Pools::schedule_rejoin(Part& part) {
   const Duration interval = std::max<Duration>(config.retry_interval, std::chrono::seconds(1));
   part.rejoining->start(interval, [this, wan, &part] {
     if (!part.joining) return;  // the agent is leaving
-    const bool lost = wan ? !knows_other_datacenter() : parts_.lacks_servers && parts_.lacks_servers();
-    if (!lost && (wan || cluster_conflict().empty())) return schedule_rejoin(part);
+    if (!is_lost(part) && (wan || cluster_conflict().empty())) return schedule_rejoin(part);
     parts_.env.log().write(Level::kInfo, "agent",
                            std::string("Looking for servers with retry_join cluster=") + title(part.kind));
     const auto join_pool = [&part](const std::vector<std::string>& addresses, cloud::Joiner::Done done) {
       part.pool->join(addresses, true, std::move(done));
     };
     part.joiner->attempt(join_pool, [this, &part](const Result<std::size_t>& joined) {
-      end_join_attempt(part);
+      end_join_attempt(part, joined.status());
       if (!joined.ok())
         parts_.env.log().write(
             Level::kWarn, "agent",
@@ -261,7 +261,18 @@ void Pools::after_first_join(UniqueFunction<void()> done) {
   after_first_join_ = std::move(done);
 }
 
-void Pools::end_join_attempt(const Part& part) {
+bool Pools::is_lost(const Part& part) const {
+  return part.kind == PoolKind::kWan ? !knows_other_datacenter()
+                                     : parts_.lacks_servers && parts_.lacks_servers();
+}
+
+Status Pools::missed_join(const Part& part) const {
+  if (part.last_join.ok() || !part.joining || !is_lost(part)) return {};
+  return {Code::kUnavailable, std::string(title(part.kind)) + ": " + gossip::join_error_line(part.last_join)};
+}
+
+void Pools::end_join_attempt(Part& part, const Status& result) {
+  part.last_join = result;
   if (part.kind != PoolKind::kLan) return;
   const bool was_known = !cluster_conflict().empty();
   note_refusal(part.pool->join_failure());
@@ -616,6 +627,7 @@ void Pools::tell_place() {
   parts_.backend.apply(std::move(command))
       .then([this, place, life = lifetime_.token()](const Result<model::Outcome>& outcome) {
         if (life.expired()) return;
+        coordinate_task_.report(base::is_outage(outcome.status()) ? Status() : outcome.status());
         if (outcome.ok()) {
           told_place_ = place;
         } else {

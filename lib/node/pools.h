@@ -22,6 +22,7 @@
 #include "lib/cluster/gossip/pool.h"
 #include "lib/cluster/gossip/retry_join.h"
 #include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/env/background_task.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/metrics/registry.h"
 #include "lib/model/agent/agent_control.h"
@@ -127,6 +128,7 @@ class Pools {
     std::unique_ptr<env::Timer> rejoining{};
     bool left = false;
     gossip::ClusterChoice clusters{};
+    Status last_join{};  ///< of `retry_join`
   };
   struct KeyChange {
     std::vector<model::KeyringReport> reports{};
@@ -137,7 +139,10 @@ class Pools {
   Part& part(bool wan) { return wan ? wan_ : lan_; }
   Status open(Part& part);
   void join_at_start(Part& part);
-  void end_join_attempt(const Part& part);
+  void end_join_attempt(Part& part, const Status& result);
+  /// Whether the pool lacks the servers that `retry_join` looks for.
+  bool is_lost(const Part& part) const;
+  Status missed_join(const Part& part) const;
   void note_refusal(const Status& status);
   void update_tags(Part& part, const std::function<base::Labels(base::Labels)>& change);
   void report_members(const Part& part, const std::vector<gossip::Member>& members);
@@ -156,6 +161,9 @@ class Pools {
   void tell_place();
 
   const Parts parts_;
+  env::BackgroundTask coordinate_task_{parts_.env, "sync", "the node's coordinate"};
+  env::BackgroundTask wan_join_task_{parts_.env, "join", [this] { return missed_join(wan_); }};
+  env::BackgroundTask lan_join_task_{parts_.env, "join", [this] { return missed_join(lan_); }};
   Part lan_{PoolKind::kLan}, wan_{PoolKind::kWan};
   std::vector<UniqueFunction<void()>> leaving_;
   /// By the pool and its query; with the number of its report.

@@ -44,14 +44,20 @@ Status RejoinGuard::start(const std::string& data_dir, Duration max_age) {
 }
 
 void RejoinGuard::record() {
-  timer_->start(std::chrono::hours(1), [this] { record(); });
   const ServerMetadata metadata{std::chrono::system_clock::to_time_t(env_.clock().wall())};
-  const auto report = [&log = env_.log()](const Status& status) {
-    if (!status.ok())
-      log.write(Level::kError, "agent", "failed to write server metadata: " + status.message());
+  const auto status = std::make_shared<Status>();
+  const auto done = [this, status] {
+    if (task_.report(*status))
+      env_.log().write(Level::kError, "agent", "failed to write server metadata: " + status->message());
+    timer_->start(std::chrono::minutes(status->ok() ? 60 : 1), [this] { record(); });
   };
-  report(disk_->run(
-      [this, metadata, report] { report(env_.files().replace(path_, codec::to_json(metadata))); }, nullptr));
+  const auto write = [this, metadata, status] {
+    *status = env_.files().replace(path_, codec::to_json(metadata));
+  };
+  if (const Status begun = disk_->run(write, done); !begun.ok()) {
+    *status = begun;
+    done();
+  }
 }
 
 }  // namespace discovery::node

@@ -5,6 +5,7 @@
 
 #include <discovery/status.h>
 
+#include "lib/foundation/env/background_task.h"
 #include "lib/foundation/env/env.h"
 
 namespace discovery::node {
@@ -25,6 +26,7 @@ class RejoinGuard {
   void record();
 
   env::Env& env_;
+  env::BackgroundTask task_{env_, "files"};
   std::string path_;
   const std::unique_ptr<env::Timer> timer_;
   const std::unique_ptr<env::Workers> disk_;

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "lib/foundation/codec/json_writer.h"
+#include "lib/foundation/env/background_task.h"
 #include "lib/net/dial/web_request.h"
 #include "lib/node/local_request.h"
 
@@ -66,6 +67,7 @@ class Watches::Watch {
     constexpr int kNotFound = 404;
     const bool is_nothing = response.status == kNotFound && !plan_.by_hash;
     if (response.status != kOk && !is_nothing) return fail(response);
+    query_task_.report({});
     failures_ = 0;
     const auto mark = response.headers.find(plan_.by_hash ? "X-Consul-Contenthash" : "X-Consul-Index");
     std::string found = is_nothing ? (plan_.one_entry ? "null" : "[]") : std::string(response.body.view());
@@ -81,6 +83,7 @@ class Watches::Watch {
   }
 
   void fail(const http1::Response& response) {
+    query_task_.report({Code::kUnavailable, "status " + std::to_string(response.status)});
     mark_.clear();
     env_.log().write(Level::kError, "watch",
                      "the watch of type " + plan_.type + " (" + plan_.where +
@@ -132,6 +135,9 @@ class Watches::Watch {
   }
 
   void handled(const std::string& log_line, Level level) {
+    // Its output may hold values that a reader of the register may not see.
+    handler_task_.report(level == Level::kError ? Status(Code::kUnavailable, "its last run failed")
+                                                : Status());
     handling_ = false;
     if (!log_line.empty()) {
       env_.log().write(level, "watch", "handler of the watch (" + plan_.where + "): " + log_line);
@@ -180,6 +186,8 @@ class Watches::Watch {
   http1::Handler& api_;
   const health::WebWorld& hooks_;
   const WatchPlan plan_;
+  env::BackgroundTask query_task_{env_, "watch", plan_.where};
+  env::BackgroundTask handler_task_{env_, "watch", "the handler at " + plan_.where};
   std::unique_ptr<env::Timer> timer_;
   std::unique_ptr<env::Timer> handler_timer_;
   std::stop_source stop_;

@@ -32,6 +32,18 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, job: dc1, instance: a, check: certificate}
             exp_annotations: {summary: "A certificate has expired or is about to. Run `discoveryd doctor`."}
+  - name: a background task alerts, but not a check with a rule of its own
+    interval: 1m
+    input_series:
+      - {series: 'consul_doctor_severity{job="dc1", instance="a", check="ca"}', values: 2x9}
+      - {series: 'consul_doctor_severity{job="dc1", instance="a", check="disk"}', values: 1x9}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: DiscoverydTaskFailing}
+      - eval_time: 9m
+        alertname: DiscoverydTaskCritical
+        exp_alerts:
+          - exp_labels: {severity: critical, job: dc1, instance: a, check: ca}
+            exp_annotations: {summary: "A background task fails. Run `discoveryd doctor`."}
   - name: problems of the cluster fire once, and not during a short upgrade
     interval: 1m
     input_series:

@@ -149,16 +149,21 @@ void report_conditions(const std::vector<AgentFacts>& agents, Time now, Problems
   const bool servers_have_acls = std::ranges::any_of(agents, [](const AgentFacts& agent) {
     return agent.server && agent.acls && find(agent.conditions, Symptom::kRpcWithoutAcls) == nullptr;
   });
+  const bool has_backups = std::ranges::any_of(agents, [](const AgentFacts& agent) {
+    return agent.server && find(agent.conditions, Symptom::kNoBackups) == nullptr;
+  });
   std::map<Symptom, const Condition*> shared;
   for (const AgentFacts& agent : agents) {
     if (!agent.alive) continue;
     for (const Condition& condition : agent.conditions) {
       const Symptom symptom = condition.symptom;
-      // A client agent applies the servers' ACLs, whatever its own settings.
+      if (symptom == Symptom::kNoBackups && has_backups) continue;
+      // A client agent applies the servers' ACLs, but in 0.3 it judged by its own settings.
       if ((symptom == Symptom::kOpenApi || symptom == Symptom::kRemoteScripts) && !agent.server &&
-          servers_have_acls)
+          servers_have_acls && agent.release.starts_with("0.3."))
         continue;
-      if (symptom == Symptom::kMeshRoot || symptom == Symptom::kMeshIntermediate) {
+      if (symptom == Symptom::kMeshRoot || symptom == Symptom::kMeshIntermediate ||
+          symptom == Symptom::kNoBackups) {
         const Condition*& worst = shared[symptom];
         if (worst == nullptr || condition.severity > worst->severity) worst = &condition;
       } else {

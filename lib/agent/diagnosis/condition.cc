@@ -5,16 +5,11 @@
 #include <charconv>
 #include <system_error>
 
+#include "lib/agent/diagnosis/symptoms.h"
 #include "lib/foundation/base/strings.h"
 
 namespace discovery::diagnosis {
 namespace {
-
-/// By Symptom. Other releases read these codes, so none may change its meaning.
-constexpr std::array<std::string_view, 16> kCodes = {
-    "cert", "ca",   "issued", "root", "signer",   "disk",   "backup", "audit",
-    "api",  "http", "rpc",    "acl",  "hostname", "gossip", "script", "cluster"};
-static_assert(kCodes.size() == static_cast<std::size_t>(Symptom::kOtherCluster) + 1);
 
 constexpr std::array<std::string_view, 3> kSeverityCodes = {"a", "w", "c"};
 
@@ -48,7 +43,7 @@ std::string encode_conditions(std::vector<Condition> conditions, std::size_t max
   std::string tag;
   for (const Condition& condition : conditions) {
     std::string item = tag.empty() ? "" : ",";
-    item.append(kCodes.at(static_cast<std::size_t>(condition.symptom))).append(":");
+    item.append(info_of(condition.symptom).code).append(":");
     item.append(kSeverityCodes.at(static_cast<std::size_t>(condition.severity)));
     if (const std::int64_t seconds = condition.expires.time_since_epoch().count(); seconds > 0)
       item.append(":").append(std::to_string(std::min(seconds, kLatestExpiry)));
@@ -63,10 +58,11 @@ std::vector<Condition> decode_conditions(std::string_view tag) {
   for (const std::string_view item : base::split(tag, ',')) {
     const std::vector<std::string_view> fields = base::split(item, ':');
     if (fields.size() < 2) continue;
-    const auto* const code = std::ranges::find(kCodes, fields[0]);
+    const std::span<const SymptomInfo> symptoms = all_symptoms();
+    const auto code = std::ranges::find(symptoms, fields[0], &SymptomInfo::code);
     const auto* const severity = std::ranges::find(kSeverityCodes, fields[1]);
-    if (code == kCodes.end() || severity == kSeverityCodes.end()) continue;
-    Condition condition{static_cast<Symptom>(code - kCodes.begin()),
+    if (code == symptoms.end() || severity == kSeverityCodes.end()) continue;
+    Condition condition{static_cast<Symptom>(code - symptoms.begin()),
                         static_cast<Severity>(severity - kSeverityCodes.begin())};
     if (fields.size() > 2 && !parse_expiry(fields[2], condition.expires)) continue;
     if (find(conditions, condition.symptom) == nullptr) conditions.push_back(condition);

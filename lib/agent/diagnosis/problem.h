@@ -3,7 +3,7 @@
 /// \file
 /// A problem in an operator's words. Pure and thread-safe.
 
-#include <array>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -12,9 +12,7 @@
 namespace discovery::diagnosis {
 
 /// The values of Problem::check that can change while an agent runs; the only other one is "setting".
-inline constexpr std::array<std::string_view, 9> kMonitoredChecks = {
-    "audit",  "backup",    "certificate", "disk",   "failure-tolerance",
-    "leader", "non-voter", "server",      "version"};
+std::set<std::string_view> monitored_checks();
 
 struct Problem {
   std::string_view check{};

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/agent/diagnosis/symptoms.h"
+
 namespace discovery::diagnosis {
 
 std::optional<Condition> check_certificate(const Certificate& certificate, ExpiryThresholds thresholds,
@@ -43,22 +45,37 @@ std::optional<Severity> check_disk(DiskSpace disk, std::optional<Severity> previ
   return std::nullopt;
 }
 
+std::vector<Condition> check_tasks(std::span<const TaskFailure> failures) {
+  std::vector<Condition> conditions;
+  for (const TaskFailure& failure : failures) {
+    const Symptom symptom = symptom_of_task(failure.name);
+    const TaskRule rule = info_of(symptom).task.value_or(TaskRule());
+    if (failure.duration < rule.grace || find(conditions, symptom) != nullptr) continue;
+    const std::string prefix = symptom == Symptom::kOtherTask ? std::string(failure.name) + ": " : "";
+    conditions.push_back({symptom, rule.severity, {}, prefix + failure.cause});
+  }
+  return conditions;
+}
+
 std::vector<Condition> check_settings(const Exposure& exposure) {
   std::vector<Condition> conditions;
   const auto report = [&conditions](bool applies, Symptom symptom, Severity severity) {
     if (applies) conditions.push_back({symptom, severity});
   };
-  const bool open_api = (exposure.plain_api_exposed || exposure.tls_api_exposed) && !exposure.acls_deny;
+  const bool open_api =
+      (exposure.plain_api_exposed || exposure.tls_api_exposed) && exposure.api_access != OpenAccess::kLookups;
   const bool mutual_tls = exposure.rpc_exposed && exposure.rpc_verifies_clients;
   report(open_api, Symptom::kOpenApi, Severity::kWarning);
   report(exposure.plain_api_exposed, Symptom::kPlainApi, Severity::kAdvice);
   report(exposure.rpc_exposed && !exposure.rpc_verifies_clients, Symptom::kOpenRpc, Severity::kWarning);
-  report(exposure.rpc_exposed && !exposure.acls_deny, Symptom::kRpcWithoutAcls,
+  report(exposure.rpc_exposed && exposure.rpc_access != OpenAccess::kLookups, Symptom::kRpcWithoutAcls,
          mutual_tls ? Severity::kAdvice : Severity::kWarning);
   report(mutual_tls && !exposure.rpc_verifies_servers, Symptom::kUnverifiedServers, Severity::kWarning);
   report(exposure.gossip_exposed && !exposure.gossip_encrypted, Symptom::kOpenGossip, Severity::kWarning);
-  report(exposure.remote_script_checks && !exposure.acls_deny, Symptom::kRemoteScripts,
-         open_api ? Severity::kCritical : Severity::kWarning);
+  report(exposure.remote_script_checks && exposure.api_access == OpenAccess::kRegistration,
+         Symptom::kRemoteScripts, open_api ? Severity::kCritical : Severity::kWarning);
+  report(exposure.lacks_backups, Symptom::kNoBackups, Severity::kAdvice);
+  report(exposure.dns_lacks_token, Symptom::kDnsWithoutToken, Severity::kAdvice);
   return conditions;
 }
 

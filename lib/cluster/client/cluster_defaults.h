@@ -9,6 +9,7 @@
 
 #include "lib/cluster/client/defaults_probe.h"
 #include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/env/background_task.h"
 #include "lib/foundation/env/env.h"
 #include "lib/model/acl/default_policies.h"
 
@@ -56,6 +57,7 @@ class ClusterDefaults {
   void on_probed(const Result<RevealedDefaults>& result);
 
   env::Env& env_;
+  env::BackgroundTask task_{env_, "rpc"};
   rpc::Client& servers_;
   const Options options_;
   std::optional<acl::DefaultPolicies> current_;

@@ -602,6 +602,7 @@ void Pool::write_snapshot() {
     *status = files->replace(path, text);
   };
   const auto written = [this, status, changes = snapshot_changes_] {
+    snapshot_task_.report(*status);
     if (status->ok()) {
       snapshot_written_ = changes;
       return;

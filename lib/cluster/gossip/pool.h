@@ -18,6 +18,7 @@
 #include "lib/cluster/gossip/member_snapshot.h"
 #include "lib/cluster/gossip/serf.h"
 #include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/env/background_task.h"
 #include "lib/foundation/env/env.h"
 
 namespace discovery::gossip {
@@ -118,6 +119,7 @@ class Pool {
   }
 
   env::Env& env_;
+  env::BackgroundTask snapshot_task_{env_, "files"};
   PoolOptions options_;
   const OnEvent on_event_;
   base::Lifetime lifetime_;

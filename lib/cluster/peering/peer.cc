@@ -38,6 +38,7 @@ void Peer::update(model::PeeringPtr record) {
   if (reestablished || record->active() != record_->active()) {
     failing_ = terminated_ = held_ = false;
     failures_ = attempts_ = 0;
+    stream_task_.report({});
   }
   record_ = std::move(record);
   wake();
@@ -88,6 +89,7 @@ void Peer::observe_stream() {
   if (connected() && !connected_at_) {
     connected_at_ = now;
     followers_met_ = 0;
+    stream_task_.report({});
     log(Level::kInfo, "the stream is established");
   }
   if (!stream_->ending()) return;
@@ -97,6 +99,7 @@ void Peer::observe_stream() {
   if (!record_->active()) return;
   terminated_ = terminated_ || ending.terminated;
   failing_ = failing_ || connected_at_ || !ending.not_leader;
+  stream_task_.report({Code::kUnavailable, ending.reason});
   log(ending.not_leader ? Level::kDebug : Level::kWarn,
       (connected_at_ ? "the stream has ended: " : "failed to establish the stream: ") + ending.reason);
   if (!record_->dials() || terminated_) return;
@@ -171,6 +174,7 @@ void Peer::finish_writes() {
   writes_ = Commands();
   proposed_ = 0;
   const bool imported = std::exchange(importing_, false);
+  write_task_.report(imported && error.code() == Code::kFailedPrecondition ? Status() : error);
   if (imported && (error.ok() || error.code() == Code::kFailedPrecondition)) {
     if (stream_) stream_->acknowledge(error);
   } else if (!error.ok()) {

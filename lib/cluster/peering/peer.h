@@ -10,6 +10,7 @@
 #include "lib/cluster/peering/stream.h"
 #include "lib/foundation/base/backoff.h"
 #include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/env/background_task.h"
 
 namespace discovery::peering {
 
@@ -53,6 +54,8 @@ class Peer {
 
   const Context& context_;
   model::PeeringPtr record_;
+  env::BackgroundTask stream_task_{context_.env, "peering", record_->name};
+  env::BackgroundTask write_task_{context_.env, "peering", record_->name};
   Importer importer_;
   bool woken_ = false;
 

@@ -30,6 +30,7 @@
 #include "lib/cluster/raft/staged_files.h"
 #include "lib/cluster/raft/watermark.h"
 #include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/env/background_task.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/loop_tasks.h"
 
@@ -365,6 +366,7 @@ class Node {
   void end_all(Status why, const Status& unknown);
 
   env::Env& env_;
+  env::BackgroundTask snapshot_task_{env_, "snapshot"};
   const NodeOptions options_;
   Consumer& consumer_;
   Transport* const transport_;

@@ -67,6 +67,7 @@ void Node::take_snapshot() {
   bytes_in_snapshot_ = bytes_since_snapshot_;
   auto done = [this, taken, mark] {
     snapshotting_ = false;
+    snapshot_task_.report(taken->oldest.status());
     if (taken->oldest.ok()) {
       bytes_since_snapshot_ -= std::min(bytes_in_snapshot_, bytes_since_snapshot_);
       bytes_between_snapshots_ = bytes_in_snapshot_;

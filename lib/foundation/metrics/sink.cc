@@ -44,17 +44,19 @@ void SinkBase::look_up() {
 }
 
 void SinkBase::fail(const Status& why) {
-  if (!std::exchange(complained_, true)) {
+  if (task_.status().ok()) {
     parts_.env.log().write(Level::kWarn, "telemetry",
                            "cannot reach " + parts_.name + " at " + parts_.host + ":" +
                                std::to_string(parts_.port) +
                                ", metrics are dropped until it is reachable: " + std::string(why.message()));
   }
+  task_.report(why);
   retry_->start(kRetryAfter, [this] { start(); });
 }
 
 void SinkBase::recover() {
-  if (!std::exchange(complained_, false)) return;
+  if (task_.status().ok()) return;
+  task_.report({});
   parts_.env.log().write(Level::kInfo, "telemetry", parts_.name + " is reachable again");
 }
 

@@ -15,6 +15,7 @@
 #include <discovery/types.h>
 
 #include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/env/background_task.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/metrics/line_writer.h"
 #include "lib/foundation/metrics/registry.h"
@@ -89,7 +90,7 @@ class SinkBase : public Sink {
  private:
   Series* const dropped_;
   const std::unique_ptr<env::Timer> retry_;
-  bool complained_ = false;
+  env::BackgroundTask task_{parts_.env, "telemetry", parts_.name};
 
  protected:
   base::Lifetime lifetime_;

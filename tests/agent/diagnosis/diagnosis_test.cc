@@ -97,7 +97,8 @@ TEST_CASE("Settings are risky where a port is exposed", "[diagnosis]") {
   CHECK(risks({.tls_api_exposed = true,
                .rpc_exposed = true,
                .gossip_exposed = true,
-               .acls_deny = true,
+               .api_access = OpenAccess::kLookups,
+               .rpc_access = OpenAccess::kLookups,
                .rpc_verifies_clients = true,
                .rpc_verifies_servers = true,
                .gossip_encrypted = true,
@@ -105,9 +106,30 @@ TEST_CASE("Settings are risky where a port is exposed", "[diagnosis]") {
             .empty());
   CHECK(risks({.rpc_exposed = true, .gossip_exposed = true}) == "rpc:w,acl:w,gossip:w");
   CHECK(risks({.rpc_exposed = true, .rpc_verifies_clients = true}) == "hostname:w,acl:a");
-  CHECK(risks({.plain_api_exposed = true, .acls_deny = true}) == "http:a");
+  CHECK(risks({.plain_api_exposed = true, .api_access = OpenAccess::kLookups}) == "http:a");
   CHECK(risks({.remote_script_checks = true}) == "script:w");
   CHECK(risks({.tls_api_exposed = true, .remote_script_checks = true}) == "script:c,api:w");
+}
+
+TEST_CASE("A task is reported once its failure has lasted, also if no rule names it", "[diagnosis]") {
+  const auto tag = [](const std::vector<TaskFailure>& failures) {
+    return encode_conditions(check_tasks(failures), 512);
+  };
+  CHECK(tag({{"replication", "down", seconds(9)}}).empty());
+  CHECK(tag({{"replication", "a", seconds(9)},
+             {"replication", "b", seconds(10)},
+             {"replication", "c", seconds(11)}}) == "repl:w");
+  CHECK(tag({{"backup", "late"}, {"audit", "full"}}) == "audit:c,backup:w");
+  CHECK(check_tasks(std::vector<TaskFailure>{{"new", "down", seconds(10)}}).at(0).detail == "new: down");
+}
+
+TEST_CASE("Backups are advised only if no server has them", "[diagnosis]") {
+  ClusterFacts cluster = cluster_of(3);
+  for (AgentFacts& agent : std::span(cluster.agents).first(3)) {
+    CHECK(summary(cluster).empty());
+    agent.conditions = check_settings({.lacks_backups = true});
+  }
+  CHECK(summary(cluster) == Lines{"advice setting"});
 }
 
 TEST_CASE("The tag carries conditions without their details, the most severe first", "[diagnosis]") {
@@ -126,12 +148,12 @@ TEST_CASE("Any set of conditions survives the tag", "[diagnosis]") {
   std::mt19937 random(Catch::rngSeed());
   for (int round = 0; round < 200; ++round) {
     std::vector<Condition> conditions;
-    for (int symptom = 0; symptom <= static_cast<int>(Symptom::kOtherCluster); ++symptom) {
+    for (int symptom = 0; symptom <= static_cast<int>(Symptom::kOtherTask); ++symptom) {
       if (random() % 2 == 0) continue;
       conditions.push_back(
           {static_cast<Symptom>(symptom), static_cast<Severity>(random() % 3), Time(seconds(random()))});
     }
-    CHECK(std::ranges::is_permutation(decode_conditions(encode_conditions(conditions, 512)), conditions));
+    CHECK(std::ranges::is_permutation(decode_conditions(encode_conditions(conditions, 1024)), conditions));
   }
 }
 

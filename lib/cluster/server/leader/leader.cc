@@ -122,6 +122,7 @@ void Leader::on_commit(Index index, const state::Touched& touched, const state::
   }
   for (const model::SessionPtr& session : aftermath.made) timers_.add(*session);
   for (const model::SessionPtr& session : aftermath.ended) timers_.remove(*session);
+  if (!aftermath.ended.empty()) session_task_.report({});
   if (aftermath.buried) reap_later(index);
   if (aftermath.keys_left && !std::exchange(letting_go_, true))
     releasing_->start(Duration::zero(), [this] { let_go(); });
@@ -156,6 +157,7 @@ Async<model::Outcome> Leader::guarded(Async<model::Outcome> operation) {
 
 void Leader::register_self() {
   propose(options_.self).then([this](const Result<model::Outcome>& outcome) {
+    registration_task_.report(outcome.status());
     if (outcome.ok()) return;
     env_.log().write(Level::kWarn, "leader",
                      "failed to register this server in the catalog: " + outcome.status().to_string());
@@ -188,6 +190,7 @@ void Leader::reap_later(Index index) {
   reaping_->start(kKeepTombstones, [this] {
     const Index up_to = std::exchange(buried_at_, 0);
     propose(model::ReapTombstonesCommand{up_to}).then([this, up_to](const Result<model::Outcome>& outcome) {
+      tombstone_task_.report(outcome.status());
       if (!outcome.ok()) reap_later(up_to);
     });
   });
@@ -200,7 +203,9 @@ void Leader::expire(const model::SessionKey& key) {
   model::SessionCommand command;
   command.verb = model::SessionVerb::kDestroy;
   command.session.id = session->id;
-  propose(std::move(command)).then([](const Result<model::Outcome>&) {});
+  propose(std::move(command)).then([this](const Result<model::Outcome>& outcome) {
+    session_task_.report(outcome.status());
+  });
 }
 
 /// Sessions that have ended with more keys than one command lets go of: a part of them a turn.
@@ -215,6 +220,7 @@ void Leader::let_go() {
   letting_go_ = !rest.session.id.empty();
   if (!letting_go_) return;
   propose(std::move(rest)).then([this](const Result<model::Outcome>& outcome) {
+    session_task_.report(outcome.status());
     releasing_->start(outcome.ok() ? Duration::zero() : kRetry, [this] { let_go(); });
   });
 }

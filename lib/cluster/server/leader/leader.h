@@ -29,6 +29,7 @@
 #include "lib/cluster/state/commit_effects.h"
 #include "lib/cluster/state/store.h"
 #include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/env/background_task.h"
 #include "lib/foundation/env/env.h"
 #include "lib/model/cluster/cluster.h"
 #include "lib/model/command.h"
@@ -112,6 +113,9 @@ class Leader {
   void let_go();
 
   env::Env& env_;
+  env::BackgroundTask registration_task_{env_, "upkeep", "registering this server"};
+  env::BackgroundTask session_task_{env_, "upkeep", "ending a session"};
+  env::BackgroundTask tombstone_task_{env_, "upkeep", "removing tombstones"};
   const state::Store& state_;
   const Options options_;
   const Propose propose_;

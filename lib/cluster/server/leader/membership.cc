@@ -274,6 +274,7 @@ void Membership::look() {
   std::vector<std::pair<std::string, model::Command>> commands;
   for (std::size_t looked = 0; looked < kMembersPerTurn && !due_.empty(); ++looked) {
     const std::string name = std::move(due_.extract(due_.begin()).value());
+    auto failed = failed_updates_.extract(name);
     const auto member = members.find(name);
     const auto server = member == members.end() ? std::nullopt : gossip::read_server(member->second);
     const bool foreign = server && is_foreign(parts_.neighbours, *server);
@@ -282,8 +283,10 @@ void Membership::look() {
     const bool gone = known == nullptr || known->status == Member::Status::kLeft;
     if (gone && base::equal_ignoring_case(name, self_)) continue;
     if (known == nullptr && !foreign && !knows_all_) continue;
-    if (auto command = settle_member(state, name, known, datacenter_))
+    if (auto command = settle_member(state, name, known, datacenter_)) {
       commands.emplace_back(name, *std::move(command));
+      failed_updates_.insert(std::move(failed));
+    }
   }
   pending_ = commands.size() + 1;
   const auto end_one = [this] {
@@ -297,7 +300,11 @@ void Membership::look() {
     propose_(std::move(command))
         .then([this, end_one, releases_name, name = name](const Result<model::Outcome>& outcome) {
           if (outcome.ok() && releases_name) due_.insert(name);
-          if (!outcome.ok()) {
+          if (outcome.ok()) {
+            failed_updates_.erase(name);
+          } else {
+            failed_updates_.try_emplace(name, env_, "upkeep", "registering " + name)
+                .first->second.report(outcome.status());
             env_.log().write(
                 Level::kWarn, "leader",
                 "failed to update member " + name + " in the catalog: " + outcome.status().to_string());

@@ -20,6 +20,7 @@
 #include "lib/cluster/server/log/raft_log.h"
 #include "lib/cluster/state/store.h"
 #include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/env/background_task.h"
 #include "lib/foundation/env/env.h"
 #include "lib/model/backend.h"
 #include "lib/model/command.h"
@@ -97,6 +98,7 @@ class Membership {
   };
   std::map<std::string, Deferred> deferred_;  ///< by server ID
   Duration looked_at_servers_{};
+  std::map<std::string, env::BackgroundTask> failed_updates_;  ///< by member
   base::Lifetime lifetime_;
   const std::unique_ptr<env::Timer> all_, timer_, servers_;
 };

@@ -151,9 +151,11 @@ void Upkeep::look() {
   std::vector<model::Command> commands = due(snapshot);
   await_expiration(snapshot);
   pending_ = commands.size();
+  if (commands.empty()) task_.report({});
   for (model::Command& command : commands) {
     propose_(std::move(command)).then([this](const Result<model::Outcome>& outcome) {
-      --pending_;
+      if (!outcome.ok()) round_failure_ = outcome.status();
+      if (--pending_ == 0) task_.report(std::exchange(round_failure_, {}));
       if (!outcome.ok()) return look_in(kRetry);
       if (again_) look_in(*again_);
     });

@@ -14,6 +14,7 @@
 #include "lib/cluster/server/acl/access_control.h"
 #include "lib/cluster/state/commit_effects.h"
 #include "lib/cluster/state/store.h"
+#include "lib/foundation/env/background_task.h"
 #include "lib/foundation/env/env.h"
 #include "lib/model/backend.h"
 #include "lib/model/command.h"
@@ -48,6 +49,7 @@ class Upkeep {
   std::vector<model::Command> due(const state::Snapshot& snapshot) const;
 
   env::Env& env_;
+  env::BackgroundTask task_{env_, "upkeep"};
   const state::Store& state_;
   const std::string datacenter_;
   const AclOptions acl_;
@@ -55,7 +57,8 @@ class Upkeep {
   const Propose propose_;
   std::set<std::string> gateways_;  ///< services whose instances may be mesh gateways
   std::size_t pending_ = 0;         ///< commands on their way; until they are there nothing is looked at
-  std::optional<Duration> again_;   ///< and then it is, after so long
+  Status round_failure_;
+  std::optional<Duration> again_;  ///< and then it is, after so long
   const std::unique_ptr<env::Timer> timer_, expiring_;
 };
 

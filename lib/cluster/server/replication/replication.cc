@@ -126,6 +126,7 @@ void Replication::write() {
 void Replication::finish() {
   if (plan_.incomplete.empty()) {
     progress_.failing = false;
+    task_.report({});
     progress_.last_success = env_.clock().wall().time_since_epoch();
     behind_since_ = env_.clock().monotonic();
     for (std::size_t at = 0; at < followed_.size(); ++at)
@@ -151,6 +152,7 @@ void Replication::note_error(const std::string& why) {
   if (!std::exchange(progress_.failing, true) || why != progress_.last_error_message) {
     std::string names;
     for (const Table& table : progress_.tables) names.append(names.empty() ? "" : ", ").append(table.name);
+    task_.report({Code::kUnavailable, names + ": " + why});
     env_.log().write(Level::kWarn, "leader",
                      "replication of " + names + " from " + source_.primary + " failed: " + why);
   }

@@ -10,6 +10,7 @@
 
 #include "lib/cluster/server/acl/access_control.h"
 #include "lib/cluster/state/store.h"
+#include "lib/foundation/env/background_task.h"
 #include "lib/foundation/env/env.h"
 #include "lib/model/answer.h"
 #include "lib/model/backend.h"
@@ -110,6 +111,7 @@ class Replication {
   void note_error(const std::string& why);
 
   env::Env& env_;
+  env::BackgroundTask task_{env_, "replication"};
   const state::Store& state_;
   const Source source_;
   const Propose propose_;

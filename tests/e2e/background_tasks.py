@@ -1,0 +1,268 @@
+#!/usr/bin/env python3
+"""Breaks each background task of the table of symptoms: `doctor` and its gauge name it, and fall silent after the repair.
+
+    tests/e2e/background_tasks.py [NAME...]
+
+Each case is a generator with agents of its own. It yields the affected agent once it has caused the failure, and again after
+the repair, if it makes one. Needs root, for a network namespace and small file systems.
+"""
+
+import concurrent.futures
+import contextlib
+import itertools
+import json
+import os
+import pathlib
+import re
+import shutil
+import socket
+import sys
+
+from harness import process
+from harness.agent import DAEMON, ROOT
+from harness.check import Run, eventually, expect, step, until
+from harness.cluster import run
+from harness.network import attempt, ip
+
+ACL = {"enabled": True, "default_policy": "deny", "tokens": {"initial_management": "root", "agent": "root"}}
+ANONYMOUS = "acl/token/00000000-0000-0000-0000-000000000002"
+TELEMETRY = {"prometheus_retention_time": "1m", "disable_hostname": True}
+NUMBERS = itertools.count(1)
+UNIT_TESTED = {"state", "task"}  # one needs 6 GiB of data, the other stands for names that are not in the table
+
+
+class Node:
+    def __init__(self, small_disk=False, **config):
+        number = next(NUMBERS)
+        self.name, self.address = f"n{number}", f"127.0.1.{number}"
+        self.data = make_disk(self.name, "48m") if small_disk else pathlib.Path(self.name)
+        self.file = pathlib.Path(f"{self.name}.json")
+        self.config = {"node_name": self.name, "data_dir": str(self.data), "bind_addr": self.address, "client_addr": self.address,
+                       "server": True, "bootstrap": config.get("server", True), "telemetry": TELEMETRY, "retry_interval": "1s",
+                       "retry_interval_wan": "1s"}
+        self.configure(**config)
+        self.process = process.Process(self.name, [DAEMON, "agent", f"-config-file={self.file}"],
+                                       os.path.abspath(f"{self.name}.log"))
+        eventually("the agent answers", lambda: self.readiness() in ((200,) if self.config["server"] else (200, 503)), 60)
+        if "acl" in config:
+            eventually("its token exists", lambda: self.ask("GET", "acl/token/self").status == 200)
+
+    def configure(self, **config):
+        self.config.update(config)
+        self.file.write_text(json.dumps(self.config))
+
+    def ask(self, method, path, body=None, token="root"):
+        return attempt(self.address, method, f"/v1/{path}", body and json.dumps(body), headers={"X-Consul-Token": token})
+
+    def write(self, path, body=None, method="PUT", token="root"):
+        reply = self.ask(method, path, body, token)
+        expect(path, reply.status, 200, seen=reply.text)
+        return reply.value if reply.text else None
+
+    def readiness(self):
+        return self.ask("GET", "status/ready", token="").status
+
+    def findings(self):
+        reply = self.ask("GET", "operator/doctor")
+        expect("doctor", reply.status, 200, seen=reply.text)
+        return reply.value["Findings"]
+
+    def reports(self, check):
+        metrics = self.ask("GET", "agent/metrics?format=prometheus").text
+        return (any(each["Check"] == check and each["Node"] == self.name for each in self.findings()),
+                bool(re.search(rf'^consul_doctor_severity{{check="{check}"}} [12]', metrics, re.M)))
+
+
+def make_disk(name, size):
+    os.mkdir(name)
+    process.run("mount", "-t", "tmpfs", "-o", f"size={size}", "tmpfs", name)
+    return pathlib.Path(name).resolve()
+
+
+def fill(disk):
+    with contextlib.suppress(OSError), open(disk / "filler", "ab", buffering=0) as file:
+        while file.write(bytes(65536)):
+            pass
+
+
+def block(directory):
+    shutil.rmtree(directory, ignore_errors=True)
+    directory.touch()
+
+
+def client_of(server, **config):
+    return Node(server=False, retry_join=[server.address], **config)
+
+
+def break_rpc():
+    server = Node()
+    client = client_of(server, tls={"internal_rpc": {"ca_file": "consul-agent-ca.pem", "verify_outgoing": True}})
+    yield client
+    expect("readiness", client.readiness(), 503)
+    until("the server knows", lambda: ("rpc", client.name) in {(each["Check"], each["Node"]) for each in server.findings()})
+
+
+def break_enrolment():
+    client = client_of(Node(), auto_encrypt={"tls": True}, tls={"defaults": {"ca_file": "consul-agent-ca.pem"}})
+    yield client
+    expect("readiness", client.readiness(), 503)
+
+
+def register_and_revoke(node, service):
+    token = node.write("acl/token", {"ServiceIdentities": [{"ServiceName": "web"}]})
+    node.write("agent/service/register", service, token=token["SecretID"])
+    node.write(f"acl/token/{token['AccessorID']}", method="DELETE")
+
+
+def break_sync():
+    node, service = Node(acl=ACL), {"Name": "web", "Check": {"TTL": "1h", "Status": "passing"}}
+    register_and_revoke(node, service)
+    node.write("agent/check/fail/service:web")
+    yield node
+    node.write("agent/service/register", service)
+    yield node
+
+
+def break_proxy():
+    node = Node(acl=ACL)
+    register_and_revoke(node, {"Name": "web", "Port": 80, "Connect": {"SidecarService": {}}})
+    yield node
+    node.write("agent/service/deregister/web")
+    yield node
+
+
+def break_join():
+    node = Node(retry_join_wan=["127.0.2.1"])
+    yield node
+    Node(datacenter="dc2", retry_join_wan=[node.address])
+    yield node
+
+
+def break_replication():
+    node = Node(datacenter="dc2", primary_datacenter="dc1")
+    yield node
+    Node(retry_join_wan=[node.address])
+    yield node
+
+
+def break_files():
+    node = Node()
+    block(node.data / "services")
+    node.ask("PUT", "agent/service/register", {"Name": "web"})
+    yield node
+    (node.data / "services").unlink()
+    node.write("agent/service/register", {"Name": "web"})
+    yield node
+
+
+def break_ca():
+    vault = {"address": "http://127.0.2.1:8200", "token": "t", "root_pki_path": "root", "intermediate_pki_path": "mesh"}
+    yield Node(connect={"ca_provider": "vault", "ca_config": vault})
+
+
+def break_peering():
+    acceptor, dialer = Node(ports={"grpc_tls": 8503}), Node(datacenter="dc2")
+    token = eventually("a token", lambda: (reply := acceptor.ask("POST", "peering/token", {"PeerName": "b"})).status == 200
+                       and reply.value)
+    eventually("the peering", lambda: dialer.ask("POST", "peering/establish", {"PeerName": "a", **token}).status == 200)
+    acceptor.process.kill()
+    yield dialer
+    dialer.write("peering/a", method="DELETE")
+    yield dialer
+
+
+def break_upkeep():
+    node = Node(small_disk=True, session_ttl_min="1s")
+    session = node.write("session/create", {"TTL": "3s", "NodeChecks": []})["ID"]
+    for size in 200_000, 10_000, 500, 0:
+        fill(node.data)
+        while node.ask("PUT", "kv/k", os.urandom(size).hex()).status == 200:
+            node.write(f"session/renew/{session}")
+    yield node
+    (node.data / "filler").unlink()
+    yield node
+
+
+def break_snapshot():
+    node = Node()
+    block(node.data / "raft/snapshots")
+    for _ in range(60):
+        node.write("kv/k", "x" * 500_000)
+    yield node
+
+
+def break_watch():
+    node = Node(watches=[{"type": "key", "key": "k", "args": ["grep", "-q", "Key"]}])
+    yield node
+    node.write("kv/k")
+    yield node
+
+
+def break_telemetry():
+    node = Node(telemetry={**TELEMETRY, "statsite_address": "127.0.2.2:8125"})
+    yield node
+    with socket.create_server(("127.0.2.2", 8125)):
+        yield node
+
+
+def break_reload():
+    node = Node()
+    node.file.write_text("{")
+    node.ask("PUT", "agent/reload")
+    yield node
+    node.configure()
+    node.write("agent/reload")
+    yield node
+
+
+def break_backup():
+    node = Node(snapshot_dir="backups", snapshot_interval="1s")
+    eventually("a backup", lambda: list(pathlib.Path("backups").glob("*")))
+    os.rename("backups", "moved")
+    block(pathlib.Path("backups"))
+    yield node
+    os.remove("backups")
+    yield node
+
+
+def check_task(name):
+    for node, failing in zip(globals()[f"break_{name}"](), (True, False, False), strict=False):
+        until(f"the finding and the gauge of {node.name}", lambda node=node: node.reports(name), (failing, failing), within=60)
+
+
+def check_exposure():
+    ip("address add 10.0.0.1/32 dev lo")
+    server = Node(acl=ACL)
+    client = client_of(server, addresses={"grpc": "10.0.0.1"}, ports={"grpc": 8502}, acl={**ACL, "token_ttl": "1s"})
+
+    def messages():
+        return {text for text in ("without a token", "DNS finds no", "scheduled backups")
+                if any(text in each["Message"] for each in server.findings())}
+
+    until("advice", messages, {"DNS finds no", "scheduled backups"})
+    server.write(ANONYMOUS, {"Policies": [{"Name": "global-management"}]})
+    until("a powerful anonymous token", messages, {"without a token", "scheduled backups"}, within=40)
+    server.write(ANONYMOUS, {"TemplatedPolicies": [{"TemplateName": "builtin/dns"}]})
+    until("one for lookups", messages, {"scheduled backups"}, within=40)
+    client.write("agent/token/default", {"Token": "root"})
+    until("a powerful default token", messages, {"without a token", "scheduled backups"}, within=40)
+    expect("no task fails", {each["Check"] for each in server.findings()}, {"setting"})
+
+
+def scenario():
+    Run.scenario = "tasks"
+    process.run(DAEMON, "tls", "ca", "create")
+    rows = pathlib.Path(ROOT, "lib/agent/diagnosis/symptoms.cc").read_text().split("\n    {")
+    names = {row.split('"')[3] for row in rows if "TaskRule{" in row}
+    expect("the table is understood", names > UNIT_TESTED)
+    with concurrent.futures.ThreadPoolExecutor(len(names)) as pool:
+        cases = {name: pool.submit(check_task, name) for name in sys.argv[1:] or sorted(names - UNIT_TESTED)}
+        cases["exposure"] = pool.submit(check_exposure)
+        for name, case in cases.items():
+            with step(name):
+                case.result()
+    expect("the failures", Run.results["FAIL"], 0)
+
+
+if __name__ == "__main__":
+    run(scenario)
