@@ -123,7 +123,8 @@ void Backups::save(bool stale) {
     // A follower of a Consul leader cannot confirm its state. In contact with that leader it is recent
     // enough.
     if (saved.status().code() == Code::kNotLeader && !stale) return save(/*stale=*/true);
-    if (base::reason_of(saved.status()) == base::Reason::kNoLeader)
+    if (saved.status().code() == Code::kNotLeader ||
+        base::reason_of(saved.status()) == base::Reason::kNoLeader)
       return wait_for_leader(saved.status(), kLeaderPoll);
     if (!saved.ok()) return fail(saved.status());
     if (stale && (!saved->known_leader || saved->last_contact > model::kMaxLag)) {

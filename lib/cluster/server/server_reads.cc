@@ -38,8 +38,8 @@ Duration Server::stale_hold() const {
 /// Fails if neither this server nor a leader can answer a stale read.
 Status Server::check_catching_up() const {
   if (may_answer(Consistency::kStale) || stale_hold() > Duration::zero()) return {};
-  return {Code::kUnavailable,
-          model::no_leader().message() + ", and this server has not caught up since it started"};
+  return base::failure(Code::kUnavailable, base::Reason::kNoLeader,
+                       model::no_leader().message() + ", and this server has not caught up since it started");
 }
 
 Async<model::Answer> Server::query_on_loop(model::Query&& query, model::Read&& read) {
