@@ -54,12 +54,13 @@ class Validate final : public Command {
            "\n"
            "  Checks configuration files without starting an agent: syntax, keys, values, and the\n"
            "  definitions of services and checks. It warns of certificates that expire soon, and\n"
-           "  fails if one has expired, or if other servers would refuse a server's.\n";
+           "  fails if one has expired or has no key, or if other servers would refuse a server's.\n";
   }
 
   void declare(FlagSet& flags) override {
     flags.add({"config-format", "format", "Parse all files as hcl or json, regardless of their extension."},
               format_);
+    flags.add({"data-dir", "path", "The agent's -data-dir, for files that do not set data_dir."}, data_dir_);
     flags.add({"quiet", "", "Print nothing on success."}, quiet_);
   }
 
@@ -71,6 +72,7 @@ class Validate final : public Command {
     config::Sources flags;
     flags.config_paths = args;
     flags.config_format = format_;
+    flags.defaults.data_dir = data_dir_;
     const Result<config::LoadedConfig> loaded = config::load_agent_config(flags, config::this_host());
     if (!loaded.ok()) return fail(context, "Config validation failed: ", loaded.status());
     if (!loaded->refusal.ok())
@@ -85,11 +87,14 @@ class Validate final : public Command {
     }
     const Result<std::vector<std::string>> expiring = check_expiry(loaded->config);
     if (!expiring.ok()) return fail(context, "Config validation failed: ", expiring.status());
+    const Result<std::vector<std::string>> unreadable = node::check_tls_files(loaded->config);
+    if (!unreadable.ok()) return fail(context, "Config validation failed: ", unreadable.status());
     // Servers may trust another CA for their clients than the clients do.
     const Status trial = node::try_rpc_certificate(loaded->config);
     if (!trial.ok() && loaded->config.server) return fail(context, "Config validation failed: ", trial);
     if (quiet_) return kExitSuccess;
     if (!trial.ok()) warn(context, trial.message());
+    for (const std::string& warning : *unreadable) warn(context, warning);
     for (const std::string& warning : *expiring) warn(context, warning);
     for (const std::string& warning : loaded->warnings) context.err << warning << '\n';
     warn_of_proxy_settings(loaded->config, *definitions, context.err);
@@ -98,7 +103,7 @@ class Validate final : public Command {
   }
 
  private:
-  std::string format_;
+  std::string format_, data_dir_;
   bool quiet_ = false;
 };
 

@@ -93,6 +93,106 @@ Status load_peering_context(const agent::Config& config, const std::string& iden
   return load_context(stanza, TlsRole::kGrpcServer, {.identity = identity}, context);
 }
 
+std::string server_name(const std::string& datacenter, const std::string& domain) {
+  return "server." + datacenter + "." + domain.substr(0, domain.find_last_not_of('.') + 1);
+}
+
+bool can_try(const agent::Config& config, const agent::TlsStanza& rpc) {
+  const bool is_issued = config.auto_encrypt.tls || config.auto_config.enabled;
+  if (is_issued || !has_certificate(rpc) || !has_ca(rpc) || !(*rpc.verify_outgoing || *rpc.verify_incoming))
+    return false;
+  for (const std::string* path : {&rpc.ca_file, &rpc.ca_path, &rpc.cert_file, &rpc.key_file}) {
+    if (std::error_code ignored;
+        !path->empty() && (::access(path->c_str(), R_OK) != 0 || std::filesystem::is_other(*path, ignored)))
+      return false;
+  }
+  return true;
+}
+
+AgentTls::RpcTrial run_trial(const agent::Config& config) {
+  AgentTls::RpcTrial trial;
+  agent::TlsStanza rpc = config.tls.complete(config.tls.internal_rpc);
+  if (!can_try(config, rpc)) return trial;
+  if (!config.server) rpc.verify_incoming = true;  // the servers' setting is not known
+  const std::string name =
+      config.server && *rpc.verify_server_hostname ? server_name(config.datacenter, config.domain) : "";
+  std::shared_ptr<const tls::Context> client, server, open_server;
+  Status status =
+      load_context(rpc, config.server ? TlsRole::kClient : TlsRole::kUnverifiedClient, {}, client);
+  if (status.ok()) status = load_context(rpc, TlsRole::kRpcServer, {}, server);
+  rpc.verify_incoming = false;
+  if (status.ok() && config.server) status = load_context(rpc, TlsRole::kRpcServer, {}, open_server);
+  if (status.ok()) {
+    trial.presenter = config.server ? open_server : client;
+    trial.verifier = config.server ? client : server;
+    trial.presenter_serves = config.server;
+    trial.certificates = stanza_certificates(rpc);
+    status = tls::try_handshake(*client, *server, name);
+  }
+  if (!status.ok())
+    trial.result = invalid_argument("agents with this CA would refuse the certificate" +
+                                    (rpc.cert_file.empty() ? "" : " " + rpc.cert_file) +
+                                    (name.empty() ? "" : " for " + name) + ": " + status.message());
+  return trial;
+}
+
+/// Checks the certificate of `holder` against the CAs of `peer`.
+Status present_to(const AgentTls::RpcTrial& holder, const AgentTls::RpcTrial& peer) {
+  return holder.presenter_serves ? tls::try_handshake(*peer.verifier, *holder.presenter, "")
+                                 : tls::try_handshake(*holder.presenter, *peer.verifier, "");
+}
+
+bool is_out_of_date(const diagnosis::Certificate& certificate) {
+  // OpenSSL uses the system's clock, not the environment's.
+  const auto now = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
+  return certificate.kind != diagnosis::Symptom::kIssuedCertificate &&
+         (now < certificate.not_before || now >= certificate.not_after);
+}
+
+bool stays_out_of_date(const diagnosis::Certificate& next,
+                       const std::vector<diagnosis::Certificate>& in_use) {
+  return is_out_of_date(next) && std::ranges::any_of(in_use, [&](const diagnosis::Certificate& old) {
+           return old.kind == next.kind && old.source == next.source && is_out_of_date(old);
+         });
+}
+
+/// Running peers are assumed to have the CAs that this agent has in use, and certificates like its own.
+Status check_rpc_replacement(const AgentTls::RpcTrial& in_use, const AgentTls::RpcTrial& next) {
+  if (!next.result.ok()) {
+    // An expired certificate in use must not block other changes. If both trials fail, peers may trust other
+    // CAs.
+    const bool keeps_expired = std::ranges::any_of(
+        next.certificates,
+        [&](const diagnosis::Certificate& each) { return stays_out_of_date(each, in_use.certificates); });
+    return in_use.result.ok() && !keeps_expired ? next.result : Status();
+  }
+  if (!in_use.verifier || !next.verifier) return {};
+  const auto has_expired = [&](diagnosis::Symptom kind) {
+    return std::ranges::any_of(in_use.certificates, [kind](const diagnosis::Certificate& each) {
+      return each.kind == kind && is_out_of_date(each);
+    });
+  };
+  const bool leaf_expired = has_expired(diagnosis::Symptom::kAgentCertificate);
+  if (has_expired(diagnosis::Symptom::kAgentCa) || (!in_use.result.ok() && !leaf_expired)) return {};
+  if (const Status status = present_to(next, in_use); !status.ok())
+    return invalid_argument(
+        "agents with the CA in use would refuse the new certificate: " + status.message() +
+        "; to replace the CA, first add the new one to every agent's CAs and reload");
+  if (const Status status = leaf_expired ? Status() : present_to(in_use, next); !status.ok())
+    return invalid_argument("the new CAs would refuse agents with a certificate like the one in use: " +
+                            status.message() + "; remove the old CA in a later reload");
+  return {};
+}
+
+Status check_dates(const AgentTls::Setup& in_use, const AgentTls::Setup& next) {
+  for (const diagnosis::Certificate& each : next.certificates) {
+    if (is_out_of_date(each) && !stays_out_of_date(each, in_use.certificates))
+      return invalid_argument("a certificate" + (each.source.empty() ? "" : " in " + each.source) +
+                              " has expired or is not valid yet");
+  }
+  return {};
+}
+
 }  // namespace
 
 bool accepts_peers(const agent::Config& config) {
@@ -100,31 +200,7 @@ bool accepts_peers(const agent::Config& config) {
          config.ports.grpc_tls != agent::kPortOff;
 }
 
-Status try_rpc_certificate(const agent::Config& config) {
-  agent::TlsStanza rpc = config.tls.complete(config.tls.internal_rpc);
-  const bool is_issued = config.auto_encrypt.tls || config.auto_config.enabled;
-  if (is_issued || !has_certificate(rpc) || !has_ca(rpc) || !(*rpc.verify_outgoing || *rpc.verify_incoming))
-    return {};
-  for (const std::string* path : {&rpc.ca_file, &rpc.ca_path, &rpc.cert_file, &rpc.key_file}) {
-    if (std::error_code ignored;
-        !path->empty() && (::access(path->c_str(), R_OK) != 0 || std::filesystem::is_other(*path, ignored)))
-      return {};
-  }
-  if (!config.server) rpc.verify_incoming = true;  // the servers' setting is not known
-  const std::string name = config.server && *rpc.verify_server_hostname
-                               ? "server." + config.datacenter + "." +
-                                     config.domain.substr(0, config.domain.find_last_not_of('.') + 1)
-                               : "";
-  std::shared_ptr<const tls::Context> client, server;
-  Status status =
-      load_context(rpc, config.server ? TlsRole::kClient : TlsRole::kUnverifiedClient, {}, client);
-  if (status.ok()) status = load_context(rpc, TlsRole::kRpcServer, {}, server);
-  if (status.ok()) status = tls::try_handshake(*client, *server, name);
-  if (status.ok()) return status;
-  return invalid_argument("agents with this CA would refuse the certificate" +
-                          (rpc.cert_file.empty() ? "" : " " + rpc.cert_file) +
-                          (name.empty() ? "" : " for " + name) + ": " + status.message());
-}
+Status try_rpc_certificate(const agent::Config& config) { return run_trial(config).result; }
 
 Result<AgentTls::Setup> AgentTls::load(const agent::Config& config) const {
   const agent::TlsStanza https = config.tls.complete(config.tls.https);
@@ -142,7 +218,7 @@ Result<AgentTls::Setup> AgentTls::load(const agent::Config& config) const {
   setup.verify_server_hostname = *rpc.verify_server_hostname;
   setup.https_handshake_timeout = config.limits.https_handshake_timeout;
   setup.datacenter = config.datacenter;
-  setup.domain = config.domain.substr(0, config.domain.find_last_not_of('.') + 1);
+  setup.domain = config.domain;
   setup.awaits_certificate = config.auto_encrypt.tls && issued_.identity.empty();
   Status status;
   const Issued own{.identity = issued_.identity};
@@ -169,8 +245,9 @@ Result<AgentTls::Setup> AgentTls::load(const agent::Config& config) const {
     status = load_context(rpc, TlsRole::kClient, own, setup.outgoing);
   if (status.ok() && config.enable_agent_tls_for_checks)
     status = load_for_checks(config, config.server_name, setup.checks);
+  refusal_ = status;
   if (!status.ok()) return status;
-  setup.trial = try_rpc_certificate(config);
+  setup.rpc = run_trial(config);
   setup.certificates = configured_certificates(config);
   if (auto issued = read_validity(diagnosis::Symptom::kIssuedCertificate, issued_.identity))
     setup.certificates.push_back(*std::move(issued));
@@ -186,38 +263,17 @@ Status AgentTls::load_for_checks(const agent::Config& config, const std::string&
   return load_context(rpc, TlsRole::kUnverifiedClient, issued_, checks.unverified);
 }
 
-/// A failed trial proves nothing where the previous one failed too: the peers may trust other CAs.
 Status AgentTls::check_replacement(const Setup& next) const {
-  // OpenSSL uses the system's clock, not the environment's.
-  const auto now = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
-  const auto is_invalid = [now](const diagnosis::Certificate& each) {
-    return each.kind != diagnosis::Symptom::kIssuedCertificate &&
-           (now < each.not_before || now >= each.not_after);
-  };
-  const auto is_newly_invalid = [&](const diagnosis::Certificate& each) {
-    return is_invalid(each) &&
-           std::ranges::none_of(setup_.certificates, [&](const diagnosis::Certificate& old) {
-             return old.source == each.source && is_invalid(old);
-           });
-  };
-  // A failure that an expired certificate in use explains must not block other changes. That for RPC is
-  // first.
-  const bool keeps_expired = std::ranges::any_of(next.certificates, [&](const diagnosis::Certificate& each) {
-    return is_invalid(each) && !is_newly_invalid(each) &&
-           (each.kind == diagnosis::Symptom::kAgentCa || &each == &next.certificates.front());
-  });
-  const std::string kept = "; the previous TLS settings stay in use";
-  if (!next.trial.ok() && setup_.trial.ok() && !keeps_expired)
-    return invalid_argument(next.trial.message() + kept);
-  const auto invalid = std::ranges::find_if(next.certificates, is_newly_invalid);
-  if (invalid == next.certificates.end()) return {};
-  return invalid_argument("a certificate" + (invalid->source.empty() ? "" : " in " + invalid->source) +
-                          " has expired or is not valid yet" + kept);
+  Status status = check_rpc_replacement(setup_.rpc, next.rpc);
+  if (status.ok()) status = check_dates(setup_, next);
+  refusal_ =
+      status.ok() ? status : invalid_argument(status.message() + "; the previous TLS settings stay in use");
+  return refusal_;
 }
 
 void AgentTls::use(Setup setup) {
-  if (!setup.trial.ok() && setup.trial != setup_.trial)
-    env_.log().write(Level::kWarn, "agent.tls", setup.trial.message());
+  if (!setup.rpc.result.ok() && setup.rpc.result != setup_.rpc.result)
+    env_.log().write(Level::kWarn, "agent.tls", setup.rpc.result.message());
   setup_ = std::move(setup);
   if (checks_listener_) checks_listener_(setup_.checks);
 }
@@ -230,8 +286,10 @@ std::optional<std::chrono::system_clock::time_point> AgentTls::certificate_expir
 Status AgentTls::take(const agent::Config& config, Issued issued) {
   std::swap(issued_, issued);
   Result<Setup> setup = load(config);
-  setup.ok() ? use(*setup) : std::swap(issued_, issued);
-  return setup.status();
+  // The files were read again, and may be those that a reload has refused.
+  Status status = setup.ok() && setup_.rpc.verifier ? check_replacement(*setup) : setup.status();
+  status.ok() ? use(*setup) : std::swap(issued_, issued);
+  return status;
 }
 
 Status AgentTls::set_peering_identity(const agent::Config& config, std::string name, std::string identity) {
@@ -269,7 +327,7 @@ bool AgentTls::admits(const env::Stream& stream, rpc::Protocol protocol, bool se
     return false;
   }
   // Else any client agent's certificate would be good for writing the log.
-  const std::string name = server_name(setup_.datacenter);
+  const std::string name = server_name(setup_.datacenter, setup_.domain);
   if (!setup_.verify_server_hostname || tls::peer_is(stream, name)) return true;
   complain(stream.remote(), "it opens a Raft connection, and its certificate is not for " + name);
   return false;
@@ -300,12 +358,12 @@ void AgentTls::greet(Dialling dialling, const std::string& datacenter) {
     dialling_.extract(number).mapped().done(std::move(result));
   };
   const std::string_view pieces[] = {{&own.greeting, 1}};
-  own.stream->write(
-      pieces, [this, &own, end, context = setup_.outgoing,
-               name = setup_.verify_server_hostname ? server_name(datacenter) : ""](const Status& written) {
-        if (!written.ok()) return end(written);
-        own.handshake = tls::connect(env_, std::move(own.stream), context, {name}, kHandshakeTimeout, end);
-      });
+  own.stream->write(pieces, [this, &own, end, context = setup_.outgoing,
+                             name = setup_.verify_server_hostname ? server_name(datacenter, setup_.domain)
+                                                                  : ""](const Status& written) {
+    if (!written.ok()) return end(written);
+    own.handshake = tls::connect(env_, std::move(own.stream), context, {name}, kHandshakeTimeout, end);
+  });
 }
 
 }  // namespace discovery::node

@@ -41,6 +41,14 @@ class AgentTls final : public rpc::Port::Guard {
     std::shared_ptr<const tls::Context> verified, unverified;
     std::string server_name;  ///< expected of targets whose check names none
   };
+  /// The result of try_rpc_certificate(), and what later files are compared with.
+  struct RpcTrial {
+    Status result;
+    /// One end presents the certificate, the other checks it against the CAs. Null: there was no trial.
+    std::shared_ptr<const tls::Context> presenter, verifier;
+    bool presenter_serves = false;
+    std::vector<diagnosis::Certificate> certificates;
+  };
   /// What a configuration comes to. A context that is null means no TLS there.
   struct Setup {
     std::shared_ptr<const tls::Context> https, grpc, incoming, outgoing;
@@ -50,7 +58,7 @@ class AgentTls final : public rpc::Port::Guard {
     bool awaits_certificate = false, grpc_awaits_certificate = false;
     std::string datacenter, domain;
     ForChecks checks;
-    Status trial;                                          ///< of try_rpc_certificate()
+    RpcTrial rpc;
     Duration https_handshake_timeout = kHandshakeTimeout;  ///< zero or less: none
     std::vector<diagnosis::Certificate> certificates;      ///< as they were when the contexts were made
   };
@@ -65,9 +73,13 @@ class AgentTls final : public rpc::Port::Guard {
 
   /// Reads certificates and keys. Errors: as tls::Context::create().
   Result<Setup> load(const agent::Config& config) const;
-  /// Fails if `next` would replace a certificate that passed its trial by one that does not.
+  /// Fails if `next` would replace working files by ones that fail their trial, or that cannot talk to agents
+  /// which still have the current ones.
   Status check_replacement(const Setup& next) const;
-  /// The same, and use(), with what has been issued; after a failure all is as it was.
+  /// Why peers would reject the TLS files: those that were last read and refused, or else those in use.
+  /// Returns a stored result.
+  Status trial() const { return refusal_.ok() ? setup_.rpc.result : refusal_; }
+  /// load() and use() with what has been issued. After a failure the previous settings stay in use.
   Status take(const agent::Config& config, Issued issued);
   /// Presents `identity` (PEM: chain and key) to gRPC clients that ask for `name`. Fails as load().
   Status set_peering_identity(const agent::Config& config, std::string name, std::string identity);
@@ -112,13 +124,11 @@ class AgentTls final : public rpc::Port::Guard {
   };
 
   void greet(Dialling dialling, const std::string& datacenter);
-  std::string server_name(const std::string& datacenter) const {
-    return "server." + datacenter + "." + setup_.domain;
-  }
   void complain(const env::Endpoint& peer, const std::string& why) { acceptor_.warn(peer, why); }
 
   env::Env& env_;
   Setup setup_;
+  mutable Status refusal_;  ///< of the files that load() read last
   Issued issued_;
   std::string peering_name_, peering_identity_;
   std::function<void(const ForChecks&)> checks_listener_;

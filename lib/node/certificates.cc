@@ -1,5 +1,8 @@
 #include "lib/node/certificates.h"
 
+#include <unistd.h>
+
+#include <cerrno>
 #include <chrono>
 #include <cstddef>
 #include <filesystem>
@@ -64,9 +67,28 @@ const FiledCertificate* longest_lasting(const FiledCertificates& anchors, const 
   return best;
 }
 
+std::vector<agent::TlsStanza> stanzas_in_use(const agent::Config& config) {
+  std::vector<agent::TlsStanza> stanzas;
+  const agent::TlsStanza rpc = config.tls.complete(config.tls.internal_rpc);
+  const agent::TlsStanza https = config.tls.complete(config.tls.https);
+  const agent::TlsStanza for_grpc = config.tls.complete(config.tls.grpc);
+  if (has_certificate(rpc) || rpc.verify_outgoing == true || config.auto_encrypt.tls ||
+      config.auto_config.enabled)
+    stanzas.push_back(rpc);
+  if (config.ports.https != agent::kPortOff && has_certificate(https)) stanzas.push_back(https);
+  if (config.ports.grpc_tls != agent::kPortOff && has_certificate(for_grpc)) stanzas.push_back(for_grpc);
+  return stanzas;
+}
+
+/// The errno value that reading would fail with, or 0.
+int read_error(const std::string& path) { return ::access(path.c_str(), R_OK) == 0 ? 0 : errno; }
+
+}  // namespace
+
 /// A bundle may hold retired CAs, so only the chain up to its anchor counts. If the issuer is not in the
 /// bundle, trust ends at the latest with its last CA.
-void add_stanza(const agent::TlsStanza& stanza, std::vector<diagnosis::Certificate>& certificates) {
+std::vector<diagnosis::Certificate> stanza_certificates(const agent::TlsStanza& stanza) {
+  std::vector<diagnosis::Certificate> certificates;
   const auto add = [&certificates](diagnosis::Symptom kind, const FiledCertificate& one) {
     certificates.push_back({kind, one.facts.not_before, one.facts.not_after, one.path});
   };
@@ -82,26 +104,32 @@ void add_stanza(const agent::TlsStanza& stanza, std::vector<diagnosis::Certifica
   }
   if (anchor == nullptr) anchor = longest_lasting(anchors, "");
   if (anchor != nullptr) add(diagnosis::Symptom::kAgentCa, *anchor);
+  return certificates;
 }
-
-}  // namespace
 
 std::vector<diagnosis::Certificate> configured_certificates(const agent::Config& config) {
   std::vector<diagnosis::Certificate> certificates;
   std::set<std::vector<std::string>> seen;
-  const auto add = [&](const agent::TlsStanza& tls) {
-    if (seen.insert({tls.cert_file, tls.identity_text, tls.ca_file, tls.ca_path, tls.ca_text}).second)
-      add_stanza(tls, certificates);
-  };
-  const agent::TlsStanza rpc = config.tls.complete(config.tls.internal_rpc);
-  const agent::TlsStanza https = config.tls.complete(config.tls.https);
-  const agent::TlsStanza for_grpc = config.tls.complete(config.tls.grpc);
-  if (has_certificate(rpc) || rpc.verify_outgoing == true || config.auto_encrypt.tls ||
-      config.auto_config.enabled)
-    add(rpc);
-  if (config.ports.https != agent::kPortOff && has_certificate(https)) add(https);
-  if (config.ports.grpc_tls != agent::kPortOff && has_certificate(for_grpc)) add(for_grpc);
+  for (const agent::TlsStanza& tls : stanzas_in_use(config)) {
+    if (!seen.insert({tls.cert_file, tls.identity_text, tls.ca_file, tls.ca_path, tls.ca_text}).second)
+      continue;
+    for (diagnosis::Certificate& each : stanza_certificates(tls)) certificates.push_back(std::move(each));
+  }
   return certificates;
+}
+
+Result<std::vector<std::string>> check_tls_files(const agent::Config& config) {
+  std::set<std::string> warnings;
+  for (const agent::TlsStanza& tls : stanzas_in_use(config)) {
+    if (read_error(tls.cert_file) == 0 && read_error(tls.key_file) == ENOENT)
+      return invalid_argument("the certificate " + tls.cert_file + " has no key: key_file " +
+                              (tls.key_file.empty() ? "is not set" : tls.key_file + " does not exist"));
+    for (const std::string* path : {&tls.ca_file, &tls.ca_path, &tls.cert_file, &tls.key_file}) {
+      if (const int error = path->empty() ? 0 : read_error(*path); error != 0)
+        warnings.insert("cannot check " + *path + ": " + std::generic_category().message(error));
+    }
+  }
+  return std::vector(warnings.begin(), warnings.end());
 }
 
 std::optional<diagnosis::Certificate> read_validity(diagnosis::Symptom kind, const std::string& pem) {

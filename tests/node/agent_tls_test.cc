@@ -111,6 +111,28 @@ TEST_CASE_METHOD(TlsAgent, "the RPC certificate's expiry is known", "[agent_tls]
   CHECK((agent_tls.certificate_expiry() == tls::inspect_certificate(identity.pem())->not_after));
 }
 
+TEST_CASE_METHOD(TlsAgent, "refused TLS files are reported until they are fixed", "[agent_tls]") {
+  config.server = GENERATE(true, false);
+  REQUIRE(agent_tls.take(config, {}).ok());
+  CHECK(agent_tls.trial().ok());
+  const tls::TestIdentity foreign("node-1");
+  std::ofstream(config.tls.defaults.cert_file) << foreign.pem() << foreign.key_pem();
+  CHECK_FALSE(agent_tls.take(config, {}).ok());
+  CHECK(agent_tls.trial().message().starts_with("agents with the CA in use would refuse"));
+  std::ofstream(config.tls.defaults.cert_file) << identity.pem() << foreign.key_pem();
+  CHECK_FALSE(agent_tls.load(config).ok());
+  CHECK_FALSE(agent_tls.trial().ok());
+  std::ofstream(config.tls.defaults.cert_file) << identity.pem() << identity.key_pem();
+  CHECK(agent_tls.take(config, {}).ok());
+  CHECK(agent_tls.trial().ok());
+}
+
+TEST_CASE_METHOD(TlsAgent, "a certificate in use that fails its trial is reported", "[agent_tls]") {
+  config.tls.internal_rpc.verify_server_hostname = true;
+  REQUIRE(agent_tls.take(config, {}).ok());
+  CHECK_THAT(agent_tls.trial().message(), Catch::Contains("for server.dc1.consul"));
+}
+
 TEST_CASE_METHOD(TlsAgent, "a tls_min_version below 1.2 is warned of", "[agent_tls]") {
   REQUIRE(agent_tls.load(config).ok());
   CHECK(machine.log_lines().empty());
