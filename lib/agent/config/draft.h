@@ -17,6 +17,8 @@ struct Draft : agent::Config {
   std::string advertise_ipv4_text{}, advertise_ipv6_text{}, advertise_wan_ipv4_text{},
       advertise_wan_ipv6_text{};
 
+  bool production = false;  ///< see production.h
+
   // Their defaults depend on other keys.
   std::optional<bool> leave_on_terminate_set{}, skip_leave_on_interrupt_set{},
       enable_local_script_checks_set{};

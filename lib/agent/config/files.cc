@@ -125,6 +125,7 @@ Result<std::vector<ConfigFile>> read_config_files(const std::string& path, const
           "rename the file to end in .hcl or .json, or set -config-format");
     }
     if (!as_json) {
+      if (each.ends_with(".pem") || each.ends_with(".token")) continue;  // not meant as configuration
       warnings.push_back("skipping file " + each +
                          ", extension must be .hcl or .json, or config format must be set");
       continue;

@@ -150,6 +150,7 @@ constexpr AgentKey kKeys[] = {
     at<&C::audit, &AuditConfig::enabled>("audit.enabled"),
     at<&C::audit, &AuditConfig::rpc_enabled>("audit.rpc_enabled"),
     at<&C::audit, &AuditConfig::sink>("audit.sink"),
+    at<&D::production>("production"),
     at<&C::pid_file>("pid_file"),
 
     // What part it plays.

@@ -11,6 +11,7 @@
 #include "lib/agent/config/keys.h"
 #include "lib/agent/config/merge.h"
 #include "lib/agent/config/missing.h"
+#include "lib/agent/config/production.h"
 #include "lib/agent/config/resolve.h"
 #include "lib/agent/config/validate.h"
 #include "lib/foundation/base/strings.h"
@@ -167,6 +168,8 @@ Result<LoadedConfig> complete(const Merge& merge, const Sources& sources, const 
   draft.dev_mode = sources.dev;
   if (Status status = sources.apply_overrides ? sources.apply_overrides(draft) : Status(); !status.ok())
     return status;
+  const bool production = draft.production;
+  if (production) apply_production_defaults(draft, merge);
   Result<agent::Config> config = resolve(std::move(draft), host, merge.problems(), loaded.warnings);
   if (!config.ok()) return config.status();
   loaded.config = std::move(*config);
@@ -175,6 +178,7 @@ Result<LoadedConfig> complete(const Merge& merge, const Sources& sources, const 
   Result<std::vector<std::string>> warnings = validate(loaded.config);
   if (!warnings.ok()) return warnings.status();
   loaded.warnings.insert(loaded.warnings.end(), warnings->begin(), warnings->end());
+  if (production) std::erase_if(loaded.warnings, is_bootstrap_notice);
   if (Status status = check_data_dir(loaded.config); !status.ok()) return status;
   if (Status status = check_open_files(loaded.config, host); !status.ok()) return status;
   share_open_files(loaded.config, host);

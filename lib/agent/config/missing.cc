@@ -19,6 +19,17 @@ struct Missing {
   bool (*asked)(const agent::Config&, const Merge&) = nullptr;
 };
 
+bool forbids_jwt_reuse(const agent::Config& config, const Merge&) {
+  const hcl::Value::Object* stanza = config.auto_config.authorizer.as_object();
+  if (!config.auto_config.authorizes || stanza == nullptr) return false;
+  return std::ranges::any_of(*stanza, [](const hcl::Member& member) {
+    std::string key = member.key;
+    std::erase(key, '_');
+    const std::string value = hcl::to_json(member.value);
+    return key == "allowreuse" && value != "true" && value != R"("true")" && value != "null";
+  });
+}
+
 /// An entry goes when the feature comes.
 constexpr Missing kMissing[] = {
     {"auto_config.server_addresses", "provider entries are supported only in retry_join and retry_join_wan",
@@ -28,6 +39,10 @@ constexpr Missing kMissing[] = {
        return config.auto_config.enabled &&
               std::any_of(servers.begin(), servers.end(), cloud::is_provider_entry);
      }},
+    {"auto_config.authorization.static",
+     "allow_reuse = false is not supported: a JWT is accepted any number of times until it expires",
+     "remove allow_reuse, bind each JWT to one node with claim_assertions, and give it a short lifetime",
+     &forbids_jwt_reuse},
     {"connect.ca_provider", "the provider \"aws-pca\" is not supported",
      "use \"vault\", or the built-in CA (\"consul\"), which keeps its root key in the Raft log",
      [](const agent::Config& config, const Merge&) {
