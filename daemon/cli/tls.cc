@@ -1,123 +1,17 @@
-// Certificates for agents, and all that a secured cluster needs.
+// The commands `tls ca create` and `tls cert create`.
 
 #include <algorithm>
-#include <array>
-#include <chrono>
-#include <filesystem>
-#include <set>
 #include <string>
 #include <vector>
 
 #include "daemon/cli/commands.h"
 #include "daemon/cli/data_source.h"
-#include "lib/agent/local/config.h"
+#include "daemon/cli/key_files.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/base/user_text.h"
-#include "lib/foundation/env/posix_files.h"
-#include "lib/foundation/env/random.h"
-#include "lib/net/tls/certificate.h"
 
 namespace discovery::cli {
 namespace {
-
-constexpr int kAuthorityDays = 1825, kCertificateDays = 365;
-
-/// A certificate with its key.
-using KeyPair = tls::Issuer;
-
-tls::Terms terms_for(int days) {
-  const auto now = std::chrono::floor<std::chrono::seconds>(std::chrono::system_clock::now());
-  // Other machines' clocks may be behind.
-  return {env::SystemRandom().next() / 2 + 1, now - std::chrono::minutes(5), now + std::chrono::days(days)};
-}
-
-Result<KeyPair> make_authority(const std::string& name, const std::string& trust_domain, int days,
-                               const std::vector<std::string>& permitted_domains = {}) {
-  const Result<std::string> key = tls::make_private_key("ec", 256);
-  if (!key.ok()) return key.status();
-  const tls::Terms terms = terms_for(days);
-  const Result<std::string> certificate = tls::make_root_certificate(
-      {name.empty() ? "Consul Agent CA " + std::to_string(terms.serial_number) : name,
-       "spiffe://" + trust_domain, terms.serial_number, terms.not_before, terms.not_after, permitted_domains},
-      *key);
-  if (!certificate.ok()) return certificate.status();
-  return KeyPair{*certificate, *key};
-}
-
-/// For host names and IP addresses, and for loopback.
-Result<KeyPair> certify(const KeyPair& authority, std::vector<std::string> hosts, int days) {
-  const auto issuer = tls::load_issuer(authority);
-  if (!issuer.ok()) return issuer.status();
-  hosts.insert(hosts.end(), {"localhost", "127.0.0.1"});
-  std::set<std::string> seen;
-  std::erase_if(hosts, [&](const std::string& host) { return !seen.insert(host).second; });
-  const auto request = tls::make_signing_request("dns:" + hosts.front(), hosts);
-  if (!request.ok()) return request.status();
-  const auto certificate =
-      tls::sign_leaf(request->request, **issuer, terms_for(days), [](tls::RequestedNames& names) {
-        names.uris.clear();
-        return Status();
-      });
-  if (!certificate.ok()) return certificate.status();
-  return KeyPair{*certificate, request->private_key};
-}
-
-bool is_taken(const std::string& path) {
-  std::error_code ignored;
-  return std::filesystem::exists(path, ignored);
-}
-
-/// For its owner only, and never over another one.
-Status save_new(Context& context, const std::string& path, const std::string& content) {
-  if (is_taken(path)) return {Code::kFailedPrecondition, path + " already exists."};
-  Status status = env::PosixFiles().replace(path, content);
-  if (status.ok()) context.out << "==> Saved " << path << '\n';
-  return status;
-}
-
-Status save_pair(Context& context, const std::string& stem, const Result<KeyPair>& pair) {
-  if (!pair.ok()) return pair.status();
-  if (is_taken(stem + "-key.pem") && !is_taken(stem + ".pem"))
-    return {Code::kFailedPrecondition, stem + "-key.pem already exists."};
-  const Status status = save_new(context, stem + ".pem", pair->certificate);
-  return status.ok() ? save_new(context, stem + "-key.pem", pair->private_key) : status;
-}
-
-/// The DNS names and addresses in a certificate file; none if there is no such certificate.
-std::vector<std::string> names_in_file(const std::string& path) {
-  const Result<std::string> pem = base::decode_pem_file(read_bytes(path));
-  const Result<tls::CertificateFacts> facts = pem.ok() ? tls::inspect_certificate(*pem) : pem.status();
-  if (!facts.ok()) return {};
-  std::vector<std::string> names(facts->hosts.begin() + 1, facts->hosts.end());
-  names.insert(names.end(), facts->addresses.begin(), facts->addresses.end());
-  return names;
-}
-
-/// Copies the files of a pair into a subdirectory, which -config-dir does not read.
-Status keep_previous(Context& context, const std::string& stem) {
-  const std::string folder = stem + "-previous";
-  std::string copy;
-  for (int number = 1; copy.empty() || is_taken(copy + ".pem") || is_taken(copy + "-key.pem"); ++number)
-    copy = folder + "/" + std::to_string(number);
-  for (const char* suffix : {".pem", "-key.pem"}) {
-    if (!is_taken(stem + suffix)) continue;
-    const Result<std::string> bytes = read_bytes(stem + suffix);
-    Status status = bytes.ok() ? env::PosixFiles().make_directory(folder) : bytes.status();
-    if (status.ok()) status = save_new(context, copy + suffix, *bytes);
-    if (!status.ok()) return status;
-  }
-  return {};
-}
-
-/// Replaces the files of a pair. An agent refuses to reload while only one of them is new.
-Status replace_pair(Context& context, const std::string& stem, const Result<KeyPair>& pair) {
-  if (!pair.ok()) return pair.status();
-  Status status = keep_previous(context, stem);
-  if (status.ok()) status = env::PosixFiles().replace(stem + "-key.pem", pair->private_key);
-  if (status.ok()) status = env::PosixFiles().replace(stem + ".pem", pair->certificate);
-  if (status.ok()) context.out << "==> Saved " << stem << ".pem\n==> Saved " << stem << "-key.pem\n";
-  return status;
-}
 
 int exit_by(Context& context, const Status& status) {
   return status.ok() ? kExitSuccess : fail(context, status.message());
@@ -244,101 +138,9 @@ class TlsCertCreate final : public Command {
   bool server_ = false, client_ = false, cli_ = false;
 };
 
-class Secure final : public Command {
- public:
-  std::string_view usage() const override {
-    return "Usage: discoveryd secure [options] DIR SERVER...\n"
-           "\n"
-           "  Generates the files of a secured cluster: a certificate authority, certificates, a\n"
-           "  gossip key, the initial management token, and configurations with a default-deny ACL\n"
-           "  policy. Each SERVER is an IP address and gets a directory in DIR; client agents share\n"
-           "  one. Each directory has a recovery.token, which reloads its agent during an outage.\n"
-           "\n"
-           "      $ discoveryd secure /etc/discoveryd/cluster 10.0.0.1 10.0.0.2 10.0.0.3\n";
-  }
-  void declare(FlagSet& flags) override {
-    flags.add({"dc", "name", "Name of the datacenter. Default: dc1."}, datacenter_);
-  }
-
-  int run(Context& context, const std::vector<std::string>& args) override {
-    if (args.size() < 2)
-      return fail_with_help(context, *this, "Must specify a directory and the address of each server");
-    if (!agent::is_valid_datacenter(datacenter_))
-      return fail(context, "-dc takes lower-case letters, digits, '-' and '_'");
-    gossip_key_ = new_gossip_key();
-    servers_.assign(args.begin() + 1, args.end());
-    for (const std::string& server : servers_)
-      if (agent::ip_version(server) == 0)
-        return fail(context, base::go_quote(server) + " is not an IP address");
-    std::error_code ignored;
-    const std::string root = std::filesystem::absolute(args.front(), ignored).lexically_normal();
-    if (Status status = write_all(context, root); !status.ok()) return fail(context, status.message());
-    context.out << "\nCopy each directory to the same path on its host, and keep ca-key.pem off all of those "
-                   "hosts. Then:\n\n"
-                << "  discoveryd agent -config-dir=" << root << "/server-1 -data-dir=/var/lib/discoveryd\n"
-                << "  export CONSUL_HTTP_TOKEN_FILE=" << root << "/management.token\n"
-                << "  discoveryd members\n\n"
-                << "Give each client agent its own token with `acl token create -node-identity=NAME:"
-                << datacenter_ << "`\nand `acl set-agent-token agent`.\n";
-    return kExitSuccess;
-  }
-
- private:
-  Status write_all(Context& context, const std::string& root) const {
-    env::SystemRandom random;
-    const std::string token = env::random_uuid(random);
-    const Result<KeyPair> authority = make_authority({}, "consul", kAuthorityDays);
-    Status status = env::PosixFiles().make_directory(root);
-    if (status.ok()) status = save_pair(context, root + "/ca", authority);
-    if (status.ok()) status = save_new(context, root + "/management.token", token + "\n");
-    if (status.ok())
-      status =
-          write_agent(context, root + "/client", *authority, {"client." + datacenter_ + ".consul"}, "", "");
-    for (std::size_t i = 0; status.ok() && i < servers_.size(); ++i) {
-      status = write_agent(context, root + "/server-" + std::to_string(i + 1), *authority,
-                           {"server." + datacenter_ + ".consul", servers_[i]},
-                           "server = true\nbootstrap_expect = " + std::to_string(servers_.size()) +
-                               "\nbind_addr = \"" + servers_[i] + "\"\n",
-                           "    initial_management = \"" + token + "\"\n    agent = \"" + token + "\"\n");
-    }
-    return status;
-  }
-
-  Status write_agent(Context& context, const std::string& folder, const KeyPair& authority,
-                     std::vector<std::string> hosts, std::string config, const std::string& tokens) const {
-    env::SystemRandom random;
-    const std::string recovery = env::random_uuid(random);
-    config += "datacenter = \"" + datacenter_ + "\"\nretry_join = [";
-    for (const std::string& server : servers_)
-      config += (config.ends_with('[') ? "" : ", ") + base::go_quote(server);
-    config += "]\nencrypt = \"" + gossip_key_ + "\"\nports { https = 8501 }\n";
-    config += "acl {\n  enabled = true\n  default_policy = \"deny\"\n  conceal = true\n";
-    config += "  enable_token_persistence = true\n  tokens {\n" + tokens;
-    config += "    agent_recovery = \"" + recovery + "\"\n  }\n}\n";
-    config += "http_config {\n  refuse_browser_writes = true\n}\n";
-    config += "tls {\n  defaults {\n    ca_file = " + base::go_quote(folder + "/ca.pem");
-    config += "\n    cert_file = " + base::go_quote(folder + "/agent.pem");
-    config += "\n    key_file = " + base::go_quote(folder + "/agent-key.pem") + "\n  }\n";
-    config +=
-        "  internal_rpc {\n    verify_incoming = true\n    verify_outgoing = true\n    "
-        "verify_server_hostname = true\n  }\n}\n";
-    Status status = env::PosixFiles().make_directory(folder);
-    if (status.ok()) status = save_new(context, folder + "/ca.pem", authority.certificate);
-    if (status.ok())
-      status = save_pair(context, folder + "/agent", certify(authority, std::move(hosts), kCertificateDays));
-    if (status.ok()) status = save_new(context, folder + "/recovery.token", recovery + "\n");
-    return status.ok() ? save_new(context, folder + "/agent.hcl", config) : status;
-  }
-
-  std::string datacenter_ = "dc1";
-  std::vector<std::string> servers_;
-  std::string gossip_key_;
-};
-
 }  // namespace
 
 std::unique_ptr<Command> make_tls_ca_create() { return std::make_unique<TlsCaCreate>(); }
 std::unique_ptr<Command> make_tls_cert_create() { return std::make_unique<TlsCertCreate>(); }
-std::unique_ptr<Command> make_secure() { return std::make_unique<Secure>(); }
 
 }  // namespace discovery::cli

@@ -1,69 +1,155 @@
 #!/usr/bin/env python3
 """Follows the security and backup guides on four hosts, each a network namespace.
 
-Runs every shell block that starts with "# On HOST". The only edit is that /etc and /var/lib move into a temporary
-directory. The hosts share their configuration and working directories, which stands for copying files.
+Runs every shell block that starts with "# On HOST", unchanged. Each host has its own /etc and /var/lib as the package leaves them,
+and harness/systemctl.py in place of systemd. The hosts share their working directory, which stands for copying files.
 """
 
 import json
 import os
 import pathlib
 import re
+import shutil
 import signal
 import subprocess
 
 from harness.agent import DAEMON, ROOT
+from harness.check import expect, until
 from harness.cluster import run, wait_for
 from harness.network import Bridge
 
 SERVERS = ("10.0.0.1", "10.0.0.2", "10.0.0.3")
 CLIENT = "10.0.0.17"
-PROGRAMS = os.path.dirname(os.path.abspath(DAEMON))
+SPARE = "10.0.0.4"
+# The first election, and requests that race it and are retried.
+BEFORE_ELECTION = "starting election|failed to sync .*(No cluster leader|ACL not found)|url=/v1/acl/token"
+GUIDE = pathlib.Path(ROOT, "docs/security.md").read_text()
+SETUP, OPERATION = GUIDE.split("## Checking the cluster")
+
+
+def install_package(host):
+    etc = pathlib.Path(host, "etc")
+    (etc / "discoveryd").mkdir(parents=True)
+    pathlib.Path(host, "lib/discoveryd").mkdir(parents=True)
+    (etc / "alternatives").mkdir()
+    (etc / "alternatives/awk").symlink_to(os.path.realpath(shutil.which("awk")))
+    (etc / "passwd").write_text("root:x:0:0::/:/bin/sh\ndiscoveryd:x:990:990::/:/bin/false\n")
+    (etc / "group").write_text("root:x:0:\ndiscoveryd:x:990:\n")
+    (etc / "hosts").write_text(f"127.0.0.1 localhost\n{SPARE} spare.test\n")
+    (etc / "nsswitch.conf").write_text("hosts: files\n")
+    shutil.copy(f"{ROOT}/packaging/discoveryd.hcl", etc / "discoveryd")
+    shell(host, "chown discoveryd: /var/lib/discoveryd; chgrp discoveryd /etc/discoveryd; chmod 750 /etc/discoveryd")
 
 
 def make_hosts():
     bridge = Bridge()
-    for number, host in enumerate((*SERVERS, CLIENT), 1):
+    os.umask(0o022)
+    os.mkdir("/run/bin")
+    pathlib.Path("/run/bin/discoveryd").touch()  # the unit's user may not reach the build directory
+    subprocess.check_call(["mount", "--bind", DAEMON, "/run/bin/discoveryd"])
+    os.symlink(f"{ROOT}/tests/harness/systemctl.py", "/run/bin/systemctl")
+    for number, host in enumerate((*SERVERS, SPARE, CLIENT), 1):
         bridge.add_host(host, host)
-        pathlib.Path(f"{host}.env").write_text(f'export N={number} PATH="{PROGRAMS}:$PATH"\n')
+        pathlib.Path(f"{host}.env").write_text(f'export N={number} PATH="/run/bin:$PATH" JOURNAL="$PWD/{host}.log"\n')
+        install_package(host)
 
 
 def shell(host, script):
     """Returns the script's output. Exported variables carry over to the host's next script."""
-    script = script.replace("/etc/", f"{os.getcwd()}/etc/").replace("/var/lib/", f"{os.getcwd()}/{host}/")
-    script = f". ./{host}.env\n{script}\nexport -p >{host}.env"
-    command = ["nsenter", f"--net=/run/netns/{host}", "bash", "-euo", "pipefail", "-c", script]
+    script = f"mount --bind {host}/etc /etc; mount --bind {host}/lib /var/lib; . ./{host}.env\n{script}\nexport -p >{host}.env"
+    command = ["nsenter", f"--net=/run/netns/{host}", "unshare", "--mount", "bash", "-euo", "pipefail", "-c", script]
     return subprocess.check_output(command, text=True, timeout=120)
 
 
+def outcome(host, command):
+    """The command's output and errors, followed by "failed" if it did."""
+    return shell(host, f"{command} 2>&1 || echo failed")
+
+
 def follow(text):
+    """Returns the number of lines that it has run."""
     blocks = re.findall(r"^```sh\n# On (.*?)\n(.*?)^```", text, re.M | re.S)
     assert blocks
+    count = 0
     for where, script in blocks:
         for host in SERVERS if where.startswith("each server") else [where]:
             shell(host, script)
+            count += len(script.splitlines())
+    return count
 
 
 def processes(host):
     return [int(pid) for pid in subprocess.check_output(["ip", "netns", "pids", host]).split()]
 
 
+def check_agent(host):
+    token = '-H "X-Consul-Token: $(cat cluster/management.token)"'
+    until(f"DNS at {host}", lambda: shell(host, "dig @127.0.0.1 -p 8600 +short web.service.consul").split(), [CLIENT])
+    expect("validate", outcome(host, "discoveryd validate /etc/discoveryd"), "Configuration is valid!\n")
+    expect("metrics", "consul_runtime" in shell(host, f"curl -fsS {token} localhost:8500/v1/agent/metrics?format=prometheus"))
+    data = pathlib.Path(host, "lib/discoveryd")
+    expect("the audit log", (data / "audit/audit.json").exists())
+    if host != CLIENT:
+        wait_for(f"a backup at {host}", lambda: list(data.glob("backups/*.snap")))
+
+
+def check_refused_installations():
+    host = SERVERS[0]
+
+    def state():
+        return processes(host), {path: (path.read_bytes(), path.stat().st_uid)
+                                 for path in pathlib.Path(host, "etc").rglob("*") if path.is_file()}
+
+    before = state()
+    shell(host, f"""discoveryd secure other {host}
+                    cp -r cluster/server-1 foreign; cp other/server-1/*.pem foreign
+                    cp -r cluster/server-1 mixed; cp other/server-1/agent-key.pem mixed""")
+    for folder, cause in (("cluster", "one agent's directory"), ("cluster/server-2", "not an address of this machine"),
+                          ("cluster/client", "-add-client"), ("other/server-1", "data of another agent"),
+                          ("foreign", "CA in use would refuse"), ("mixed", "validation failed")):
+        text = outcome(host, f"discoveryd secure -install {folder}")
+        expect(f"{folder} is refused", cause in text and text.endswith("failed\n"), seen=text)
+        expect("nothing has changed", state() == before)
+    expect("doctor after the refusals", outcome(host, "discoveryd doctor"), "")
+
+
+def check_added_agents():
+    first = SERVERS[0]
+    shell(first, "discoveryd secure -add-server cluster spare.test; discoveryd secure -add-client cluster 10.0.0.18")
+    shell(SPARE, "discoveryd secure -install cluster/server-4")
+    check_agent(SPARE)
+    shell(first, "discoveryd operator raft list-peers | grep server-4")
+    shell(SPARE, "discoveryd leave -token-file=/etc/discoveryd/management.token")
+    for name in "agent-key.pem", "recovery.token":
+        expect(f"each agent has its own {name}", len({path.read_text() for path in pathlib.Path("cluster").glob(f"*/{name}")}), 7)
+    tokens = json.loads(shell(first, "discoveryd acl token list -format=json"))
+    expect("all tokens have descriptions", all(token["Description"] for token in tokens))
+
+
 def scenario():
     make_hosts()
     first = SERVERS[0]
-    follow(pathlib.Path(ROOT, "docs/security.md").read_text())
+    shell(first, "JOURNAL=package.log systemctl start discoveryd")
+    expect("the setup takes at most 11 commands", follow(SETUP) <= 11)
+    expect("the package's data is kept", os.path.isdir(f"{first}/lib/discoveryd/previous/1/raft"))
+    for host in (*SERVERS, CLIENT):
+        check_agent(host)
+        until(f"no advice at {host}", lambda at=host: outcome(at, "discoveryd doctor -advice -token-file=cluster/management.token"), "")
+        warnings = re.findall(r".*\[(?:WARN|ERROR)\].*", pathlib.Path(f"{host}.log").read_text())
+        expect(f"warnings at {host}", [line for line in warnings if host == CLIENT or not re.search(BEFORE_ELECTION, line)], [])
+    follow(OPERATION)
     assert shell(first, "discoveryd operator raft list-peers").count(":8300") == 3
     lookup = "curl -fsS 127.0.0.1:8500/v1/health/service/web"
     found = json.loads(shell(CLIENT, lookup + ' -H "X-Consul-Token: $(cat web.token)"'))
     assert [(each["Node"]["Node"], each["Service"]["Port"]) for each in found] == [("app-1", 8080)]
     assert json.loads(shell(CLIENT, lookup)) == []
     assert shell(CLIENT, "curl -so /dev/null -w '%{http_code}' -X PUT 127.0.0.1:8500/v1/kv/a") == "403"
-    assert shell(first, "dig @127.0.0.1 -p 8600 +short web.service.consul").split() == [CLIENT]
+    check_refused_installations()
+    check_added_agents()
 
-    # A persisted agent token survives a reload.
-    shell(SERVERS[1], "export CONSUL_HTTP_TOKEN_FILE=/etc/discoveryd/cluster/management.token")
-    shell(SERVERS[1], 'discoveryd acl set-agent-token dns "$(cat dns.token)"; discoveryd reload')
-    wait_for("DNS after a reload", lambda: CLIENT in shell(SERVERS[1], "dig @127.0.0.1 -p 8600 +short web.service.consul"))
+    # A persisted token survives a reload. This one may read nothing.
+    shell(SERVERS[1], "discoveryd acl set-agent-token dns anonymous; discoveryd reload")
+    until("DNS after a reload", lambda: shell(SERVERS[1], "dig @127.0.0.1 -p 8600 +short web.service.consul"), "")
 
     save, restore, recover = re.split(r"\n## (?:Restore|Recover) ", pathlib.Path(ROOT, "docs/backup.md").read_text())
     shell(first, "discoveryd kv put color blue")

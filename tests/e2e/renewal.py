@@ -6,15 +6,12 @@ import os
 import pathlib
 import re
 import signal
-import subprocess
 import textwrap
 
-from guides import CLIENT, SERVERS, follow, make_hosts, processes, shell
-from harness.agent import DAEMON, ROOT
+from guides import CLIENT, GUIDE, SERVERS, SETUP, follow, make_hosts, outcome, processes, shell
 from harness.cluster import run, wait_for
 
-GUIDE = pathlib.Path(ROOT, "docs/security.md").read_text()
-CLUSTER = pathlib.Path("etc/discoveryd/cluster")
+CLUSTER = pathlib.Path("cluster")
 FIRST = SERVERS[0]
 
 
@@ -26,19 +23,12 @@ def blocks(title):
     return [textwrap.dedent(block) for block in re.findall(r"```sh\n(.*?) *```", section(title), re.S)]
 
 
-def outcome(host, command):
-    """The command's output and errors, followed by "failed" if it did."""
-    return shell(host, f"{command} 2>&1 || echo failed")
-
-
 def restart(host):
     """Forces new connections, and so new handshakes."""
     [pid] = processes(host)
-    arguments = pathlib.Path(f"/proc/{pid}/cmdline").read_text().split("\0")[1:-1]
     os.kill(pid, signal.SIGKILL)
     wait_for("the agent to exit", lambda: not processes(host))
-    with open(f"{host}.log", "a") as log:
-        subprocess.Popen(["nsenter", f"--net=/run/netns/{host}", DAEMON, *arguments], stdout=log, stderr=log)
+    shell(host, "systemctl start discoveryd")
 
 
 def await_health(host):
@@ -57,8 +47,7 @@ def reload_all():
 
 
 def renew_after_expiry():
-    shell(FIRST, "cd /etc/discoveryd/cluster; discoveryd tls cert create -client -days=-1 -ca=ca.pem -key=ca-key.pem"
-                 " -output=client/agent; cd -")
+    shell(CLIENT, "discoveryd tls cert create -client -days=-1 -ca=cluster/ca.pem -key=cluster/ca-key.pem -output=/etc/discoveryd/agent")
     restart(CLIENT)
     wait_for("the expiry to be reported", lambda: "critical: certificate: app-1: " in outcome(FIRST, "discoveryd doctor"))
     refusal = outcome(CLIENT, "discoveryd reload")
@@ -70,10 +59,10 @@ def renew_after_expiry():
 def keep_ca():
     """-output overwrites neither the CA's certificate nor its key."""
     for ca, key in (("x.pem", "other-key.pem"), ("other.pem", "x-key.pem")):
-        shell(FIRST, f"cp /etc/discoveryd/cluster/ca.pem {ca}; cp /etc/discoveryd/cluster/ca-key.pem {key}")
+        shell(FIRST, f"cp cluster/ca.pem {ca}; cp cluster/ca-key.pem {key}")
         refusal = outcome(FIRST, f"discoveryd tls cert create -client -ca={ca} -key={key} -output=x")
         assert "would replace the CA" in refusal, refusal
-        shell(FIRST, f"cmp /etc/discoveryd/cluster/ca.pem {ca}; cmp /etc/discoveryd/cluster/ca-key.pem {key}; rm {ca} {key}")
+        shell(FIRST, f"cmp cluster/ca.pem {ca}; cmp cluster/ca-key.pem {key}; rm {ca} {key}")
 
 
 def replace_agent_ca():
@@ -119,9 +108,9 @@ def recover_management_token():
 
 def scenario():
     make_hosts()
-    follow(GUIDE[:GUIDE.index("## Exposing the API")])
+    follow(SETUP)
     for host in (*SERVERS, CLIENT):
-        shell(host, "export CONSUL_HTTP_TOKEN_FILE=/etc/discoveryd/cluster/management.token")
+        shell(host, "export CONSUL_HTTP_TOKEN_FILE=cluster/management.token")
     await_health(FIRST)
     for procedure in (keep_ca, renew_after_expiry, replace_agent_ca, rotate_mesh_root, replace_management_token,
                       recover_management_token):

@@ -1,0 +1,266 @@
+#include "daemon/cli/secure/install.h"
+
+#include <pwd.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <filesystem>
+#include <map>
+#include <vector>
+
+#include "daemon/cli/commands.h"
+#include "daemon/cli/data_source.h"
+#include "daemon/cli/key_files.h"
+#include "daemon/cli/program.h"
+#include "daemon/cli/secure/directory.h"
+#include "daemon/cli/secure/plan.h"
+#include "lib/agent/config/host.h"
+#include "lib/foundation/env/posix_files.h"
+
+namespace discovery::cli::secure {
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr const char* kConfigDirectory = "/etc/discoveryd";
+constexpr const char* kDropIns = "/etc/systemd/system/discoveryd.service.d";
+constexpr const char* kPrevious = "previous";
+
+/// Contents by installed path.
+using Files = std::map<fs::path, std::string>;
+
+struct Owner {
+  uid_t user;
+  gid_t group;
+};
+
+Result<Owner> unit_user() {
+  passwd entry{};
+  passwd* found = nullptr;
+  std::array<char, 4096> buffer{};
+  ::getpwnam_r("discoveryd", &entry, buffer.data(), buffer.size(), &found);
+  if (found == nullptr || !is_taken(kConfigDirectory))
+    return invalid_argument(
+        "-install needs the package's user discoveryd and /etc/discoveryd; "
+        "without the package, run `discoveryd agent -config-dir=DIR`");
+  if (::geteuid() != 0) return invalid_argument("-install must run as root");
+  return Owner{entry.pw_uid, entry.pw_gid};
+}
+
+Status systemctl(Context& context, const std::string& verb) {
+  context.out.flush();
+  const SignalGate gate;
+  Result<Program> program =
+      Program::start({.arguments = {"systemctl", verb, "discoveryd"}, .shell = false}, context.env, gate);
+  Status status = program.ok() ? program->wait() : program.status();
+  if (status.ok()) return status;
+  return {status.code(),
+          "systemctl " + verb + " discoveryd: " + status.message() + "; see journalctl -u discoveryd"};
+}
+
+/// Without kPrevious and the file system's own directory. Throws std::filesystem::filesystem_error.
+std::vector<fs::path> entries_of(const fs::path& folder) {
+  if (!fs::exists(folder)) return {};
+  std::vector<fs::path> entries(fs::directory_iterator(folder), fs::directory_iterator{});
+  std::erase_if(entries, [](const fs::path& each) {
+    return each.filename() == kPrevious || each.filename() == "lost+found";
+  });
+  return entries;
+}
+
+fs::path next_previous(const fs::path& folder) {
+  int number = 1;
+  while (is_taken(folder / kPrevious / std::to_string(number))) ++number;
+  return folder / kPrevious / std::to_string(number);
+}
+
+/// agent.hcl replaces the package's file, which an upgrade might bring back if it were removed.
+Result<Files> read_files(const std::string& folder, const agent::Config& config) {
+  std::string old_path = hcl_quote(fs::path(config.tls.defaults.cert_file).parent_path().string() + "/");
+  old_path.pop_back();
+  const std::string new_path = std::string("\"") + kConfigDirectory + "/";
+  Files files;
+  for (const fs::path& path : entries_of(folder)) {
+    if (!fs::is_regular_file(path)) continue;
+    const bool is_config = path.extension() == ".hcl" || path.extension() == ".json";
+    Result<std::string> text = is_config ? read_file(path) : read_bytes(path);
+    if (!text.ok()) return text.status();
+    for (std::size_t at = text->find(old_path); is_config && at != std::string::npos;
+         at = text->find(old_path, at + new_path.size()))
+      text->replace(at, old_path.size(), new_path);
+    const fs::path name = path.filename() == "agent.hcl" ? "discoveryd.hcl" : path.filename();
+    if (!files.emplace(kConfigDirectory / name, *std::move(text)).second)
+      return invalid_argument("agent.hcl is installed as discoveryd.hcl: rename " + folder +
+                              "/discoveryd.hcl");
+  }
+  return files;
+}
+
+Status check_source(const std::string& folder, const agent::Config& config) {
+  if (config.acl.tokens.agent.empty())
+    return invalid_argument(folder +
+                            " has no agent token; create a client with `discoveryd secure -add-client`");
+  const auto interfaces = config::this_host().interfaces();
+  if (!interfaces.ok()) return interfaces.status();
+  const std::string& address = config.bind_addr;
+  if (address == "0.0.0.0" || address == "::" || address.starts_with("127.") ||
+      std::ranges::any_of(*interfaces,
+                          [&](const config::InterfaceAddress& each) { return each.address == address; }))
+    return {};
+  return invalid_argument(folder + " is for " + address + ", which is not an address of this machine");
+}
+
+Status check_unit() {
+  for (const fs::path& path : entries_of(kDropIns)) {
+    const Result<std::string> text = read_bytes(path);
+    if (path.extension() == ".conf" && text.ok() && text->find("\nExecStart=") != std::string::npos)
+      return invalid_argument(path.string() +
+                              " changes the unit's command, which may not read /etc/discoveryd; "
+                              "copy the files to that agent's -config-dir and reload it");
+  }
+  return {};
+}
+
+/// Only the single server that the package starts may be replaced together with its data.
+Status check_data(const agent::Config& installed, const std::string& data_dir) {
+  const bool is_packaged_default = installed.bootstrap && installed.bind_addr == "127.0.0.1" &&
+                                   !installed.acl.enabled && !is_taken(data_dir + "/serf/local.keyring");
+  for (const std::string& folder : {installed.data_dir, data_dir}) {
+    if (!entries_of(folder).empty() && !(is_packaged_default && folder == installed.data_dir))
+      return invalid_argument(
+          folder + " has the data of another agent; to replace that agent, stop it and move the data away");
+  }
+  return {};
+}
+
+/// The directory itself stays, since it may be a mount point.
+Status set_data_aside(Context& context, const std::string& data_dir) {
+  const std::vector<fs::path> entries = entries_of(data_dir);
+  if (entries.empty()) return {};
+  env::PosixFiles files;
+  const auto lock = files.lock_directory(data_dir);
+  const fs::path previous = next_previous(data_dir);
+  Status status = lock.ok() ? files.make_directory(previous) : lock.status();
+  for (const fs::path& entry : entries) {
+    if (status.ok()) status = files.rename(entry, previous / entry.filename());
+  }
+  if (status.ok()) context.out << "==> Moved the previous server's data to " << previous.string() << '\n';
+  return status;
+}
+
+/// Replaces files in the configuration directory, and puts the old ones back unless commit() is called.
+class Replacement {
+ public:
+  explicit Replacement(Context& context) : context_(context) {}
+  Replacement(const Replacement&) = delete;
+  Replacement& operator=(const Replacement&) = delete;
+  ~Replacement() { undo(); }
+
+  void undo() {
+    std::error_code error;
+    for (const auto& [path, copy] : replaced_) {
+      if (copy.empty())
+        fs::remove(path, error);
+      else
+        fs::rename(copy, path, error);
+      if (error) context_.err << "Cannot restore " << path << ": " << error.message() << '\n';
+    }
+    replaced_.clear();
+    fs::remove(previous_, error);  // if it is empty
+  }
+
+  Status write(const Files& files, Owner owner) {
+    if (Status status = env::PosixFiles().make_directory(previous_); !status.ok()) return status;
+    for (const auto& [path, content] : files) {
+      const fs::path copy = is_taken(path) ? previous_ / path.filename() : fs::path();
+      if (!copy.empty()) fs::create_hard_link(path, copy);
+      replaced_.emplace(path, copy);
+      if (Status status = env::PosixFiles().replace(path, content); !status.ok()) return status;
+      if (::lchown(path.c_str(), owner.user, owner.group) != 0)
+        return env::posix_error("cannot change the owner of " + path.string(), errno);
+    }
+    return {};
+  }
+
+  void commit() {
+    replaced_.clear();
+    context_.out << "==> Installed in " << kConfigDirectory << "; replaced files are in "
+                 << previous_.string() << '\n';
+  }
+
+ private:
+  Context& context_;
+  const fs::path previous_ = next_previous(kConfigDirectory);
+  std::map<fs::path, fs::path> replaced_;  ///< with the copy of each; empty for a new file
+};
+
+/// Unlike a signal, the API reports a refusal. Returns false if the agent does not answer.
+Result<bool> reload(ApiClientConfig api, const std::string& token) {
+  api.token = token;
+  Result<ApiClient> client = ApiClient::create(std::move(api));
+  if (!client.ok()) return client.status();
+  const Result<ApiResponse> response = client->send({.method = "PUT", .path = "/v1/agent/reload"});
+  if (response.ok() && response->status != kOk)
+    return invalid_argument("nothing was installed, because the agent refused the reload: " + response->body);
+  return response.ok();
+}
+
+Status update(Context& context, Replacement& replacement, const ApiClientConfig& api,
+              const std::string& token) {
+  const Result<bool> reloaded = reload(api, token);
+  if (!reloaded.ok()) {
+    replacement.undo();
+    // The agent reports refused files until it has read good ones.
+    if (!reload(api, token).ok()) warn(context, "the agent also refuses to reload the previous files");
+    return reloaded.status();
+  }
+  replacement.commit();
+  return *reloaded ? Status() : systemctl(context, "reload-or-restart");
+}
+
+Status start_anew(Context& context, Replacement& replacement, const std::string& data_dir) {
+  Status status = systemctl(context, "enable");
+  if (status.ok()) status = systemctl(context, "stop");
+  if (status.ok()) status = set_data_aside(context, data_dir);
+  if (!status.ok()) return status;
+  replacement.commit();
+  return systemctl(context, "start");
+}
+
+}  // namespace
+
+Status install_agent(Context& context, const std::string& folder, const ApiClientConfig& api) {
+  for (const char* file : {"/agent.hcl", "/ca.pem", "/agent.pem", "/agent-key.pem"}) {
+    if (!is_taken(folder + file))
+      return invalid_argument(folder + file +
+                              " is missing: name one agent's directory, such as cluster/server-1");
+  }
+  const Result<Owner> owner = unit_user();
+  if (!owner.ok()) return owner.status();
+  const Result<agent::Config> config = read_agent_config(folder),
+                              installed = read_agent_config(kConfigDirectory);
+  if (!config.ok()) return config.status();
+  if (!installed.ok()) return installed.status();
+  const Result<Files> files = read_files(folder, *config);
+  if (!files.ok()) return files.status();
+  // Names repeat across clusters; a recovery token belongs to one agent.
+  const std::string& recovery = config->acl.tokens.agent_recovery;
+  const bool is_update = !recovery.empty() && recovery == installed->acl.tokens.agent_recovery;
+
+  const SignalGate uninterrupted;
+  Replacement replacement(context);
+  Status status = check_source(folder, *config);
+  if (status.ok()) status = check_unit();
+  if (status.ok()) status = replacement.write(*files, *owner);
+  if (!status.ok()) return status;
+  if (make_validate()->run(context, {kConfigDirectory}) != kExitSuccess)
+    return invalid_argument("Nothing was installed.");
+  if (is_update) return update(context, replacement, api, recovery);
+  const Result<agent::Config> merged = read_agent_config(kConfigDirectory);  // other files may set data_dir
+  status = merged.ok() ? check_data(*installed, merged->data_dir) : merged.status();
+  return status.ok() ? start_anew(context, replacement, merged->data_dir) : status;
+}
+
+}  // namespace discovery::cli::secure
