@@ -41,8 +41,9 @@ def start_secure_cluster():
     configs = sorted(pathlib.Path("cluster").glob("server*/*.hcl"))
     for config, address in zip(configs, SERVERS, strict=True):
         common = f'client_addr = "{address}"\ndisable_update_check = true\nauto_encrypt {{ allow_tls = true }}\n'
-        extensions = "(conceal|refuse_browser_writes|production|dns) = .*"
-        config.write_text(re.sub(extensions, "", config.read_text()) + common)
+        config.write_text(config.read_text() + common)
+    extensions = "(conceal|refuse_browser_writes|production|dns) = .*"
+    configs[1].write_text(re.sub(extensions, "", configs[1].read_text()))  # this server may be Consul
     for number, program in enumerate([DAEMON, sys.argv[1] if len(sys.argv) > 1 else DAEMON]):
         spawn(f"d{number}", program, "agent", f"-config-file={configs[number]}", f"-node=d{number}", f"-data-dir=d{number}")
     os.environ["GOSSIP_KEY"] = re.search(r'encrypt = "(.*)"', configs[0].read_text())[1]

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Follows the security and backup guides on four hosts, each a network namespace.
 
-Runs every shell block that starts with "# On HOST", unchanged. Each host has its own /etc and /var/lib as the package leaves them,
+Runs every shell block that starts with "# On HOST", unchanged. Each host has its own /etc and /var/lib as after installation,
 and harness/systemctl.py in place of systemd. The hosts share their working directory, which stands for copying files.
 """
 
@@ -134,7 +134,8 @@ def scenario():
     expect("the package's data is kept", os.path.isdir(f"{first}/lib/discoveryd/previous/1/raft"))
     for host in (*SERVERS, CLIENT):
         check_agent(host)
-        until(f"no advice at {host}", lambda at=host: outcome(at, "discoveryd doctor -advice -token-file=cluster/management.token"), "")
+        until(f"no advice at {host}",
+              lambda at=host: outcome(at, "discoveryd doctor -advice -token-file=cluster/management.token"), "")
         warnings = re.findall(r".*\[(?:WARN|ERROR)\].*", pathlib.Path(f"{host}.log").read_text())
         expect(f"warnings at {host}", [line for line in warnings if host == CLIENT or not re.search(BEFORE_ELECTION, line)], [])
     follow(OPERATION)

@@ -47,7 +47,8 @@ def reload_all():
 
 
 def renew_after_expiry():
-    shell(CLIENT, "discoveryd tls cert create -client -days=-1 -ca=cluster/ca.pem -key=cluster/ca-key.pem -output=/etc/discoveryd/agent")
+    shell(CLIENT, "discoveryd tls cert create -client -days=-1 -ca=cluster/ca.pem -key=cluster/ca-key.pem"
+                  " -output=/etc/discoveryd/agent")
     restart(CLIENT)
     wait_for("the expiry to be reported", lambda: "critical: certificate: app-1: " in outcome(FIRST, "discoveryd doctor"))
     refusal = outcome(CLIENT, "discoveryd reload")

@@ -33,8 +33,9 @@ def refused(cause, *arguments):
 def check_hosts():
     for pair in ("10.0.0.1", "10.0.0.1"), ("fd00::1", "FD00:0::1"), ("a.test", "10.0.0.1"), ("x.test", "X.test."):
         refused("duplicate address", "c", *pair)
-    for host, cause in (("10.0.0.256", "not an IP"), ("a.test:8301", "not an IP"), ('a"b', "not an IP"), ("0.0.0.0", "one machine"),
-                        ("../x=a.test", "a name has"), ("client=a.test", "in use"), ("-dc=east", "options go before")):
+    for host, cause in (("10.0.0.256", "not an IP"), ("a.test:8301", "not an IP"), ('a"b', "not an IP"),
+                        ("0.0.0.0", "one machine"), ("../x=a.test", "a name has"), ("client=a.test", "in use"),
+                        ("-dc=east", "options go before")):
         refused(cause, "c", host)
     expect("an unknown name is warned of", "does not resolve" in secure("unknown", "x.test"))
     secure("debian", "self.test", "a.test")

@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Stands in for `systemctl VERB discoveryd` on the hosts of guides.py.
 
-Runs the packaged unit's command as its user and waits for READY=1. The output goes to the file $JOURNAL. The unit's sandbox is not applied.
+Runs the packaged unit's command as its user and waits for READY=1. The output goes to the file $JOURNAL.
+The unit's sandbox is not applied.
 """
 
 import os
