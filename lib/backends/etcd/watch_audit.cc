@@ -29,18 +29,25 @@ WatchAudit::WatchAudit(Client& client, WatchStream& watches)
 
 void WatchAudit::start() {
   if (!std::exchange(running_, true))
-    timer_->start(suspects_.empty() ? kPauseBetweenRounds : kPollingStep, [this] { begin_round(); });
+    timer_->start(polls() ? kPollingStep : kPauseBetweenRounds, [this] { begin_round(); });
 }
 
 Duration WatchAudit::now() const { return client_.env().clock().monotonic(); }
+
+bool WatchAudit::polls() const {
+  return std::ranges::any_of(suspects_,
+                             [this](const auto& suspect) { return now() < suspect.second.polled_until; });
+}
 
 void WatchAudit::forget_unwatched_suspects() {
   if (suspects_.empty()) return;
   for (const std::uint64_t number : watches_.running()) {
     const auto suspect = suspects_.find(watches_.position(number)->span.key);
-    if (suspect != suspects_.end()) suspect->second = now();
+    if (suspect != suspects_.end()) suspect->second.last_watched = now();
   }
-  std::erase_if(suspects_, [this](const auto& suspect) { return now() - suspect.second > kSuspectPatience; });
+  std::erase_if(suspects_, [this](const auto& suspect) {
+    return now() - suspect.second.last_watched > kSuspectPatience;
+  });
 }
 
 void WatchAudit::begin_round() {
@@ -74,7 +81,7 @@ void WatchAudit::send_batch() {
   }
   if (batch.empty()) {
     read_time_ = now() - round_began_;
-    return timer_->start(suspects_.empty() ? kDeliveryTime : kPollingStep, [this] { end_round(); });
+    return timer_->start(polls() ? kPollingStep : kDeliveryTime, [this] { end_round(); });
   }
   client_.txn(txn, false, purpose(),
               lifetime_.guard([this, batch = std::move(batch)](const Result<TxnResponse>& response) {
@@ -112,14 +119,16 @@ void WatchAudit::end_round() {
     }
   }
   const Duration pause =
-      suspects_.empty() ? kPauseBetweenRounds : std::clamp(4 * read_time_, kPollingStep, kPauseBetweenRounds);
+      polls() ? std::clamp(4 * read_time_, kPollingStep, kPauseBetweenRounds) : kPauseBetweenRounds;
   timer_->start(pause, [this] { begin_round(); });
 }
 
 void WatchAudit::repair(std::uint64_t number) {
   const std::string key = watches_.position(number)->span.key;
   const bool reopens = suspects_.empty() || now() >= next_reopening_;
-  suspects_[key] = now();
+  // A new stream usually repairs the first miss.
+  const Duration polled_until = suspects_.contains(key) ? Duration::max() : now() + kSuspectPatience;
+  suspects_[key] = {now(), polled_until};
   const Status cause = in_context("the watch of " + base::go_quote(key),
                                   {Code::kUnavailable, "it has missed a change or lags behind"});
   if (!reopens) return watches_.end(number, cause);

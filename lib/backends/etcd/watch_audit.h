@@ -36,6 +36,13 @@ class WatchAudit {
     WatchLedger::Summary actual;
   };
 
+  /// A watch that has missed a change, and delivered none since.
+  struct Suspect {
+    Duration last_watched{};
+    Duration polled_until{};
+  };
+
+  bool polls() const;
   void begin_round();
   void send_batch();
   void on_batch(const std::vector<std::uint64_t>& batch, const Result<TxnResponse>& response);
@@ -50,7 +57,7 @@ class WatchAudit {
   std::deque<std::uint64_t> due_;  // the watches that this round has yet to check
   std::size_t batch_size_ = 0;
   std::vector<Check> checks_;
-  std::map<std::string, Duration> suspects_;  // keys whose watch has missed a change, and when last watched
+  std::map<std::string, Suspect> suspects_;  // by key
   Duration round_began_{}, read_time_{};
   Duration next_reopening_ = Duration::min();
   const std::unique_ptr<env::Timer> timer_;
