@@ -3,6 +3,7 @@
 #include <atomic>
 #include <chrono>
 #include <cstdlib>
+#include <functional>
 #include <future>
 #include <mutex>
 #include <thread>
@@ -14,7 +15,6 @@
 #include "lib/api/mode_stack.h"
 #include "lib/foundation/base/exiting.h"
 #include "lib/foundation/base/fork_mark.h"
-#include "lib/foundation/env/asio_env.h"
 #include "lib/net/tls/cleanup.h"
 
 namespace discovery::api {
@@ -86,34 +86,30 @@ void stop_live_agents() {
 /// A thread-local object of the agent's thread. An exit() on that thread destroys it before any global.
 struct ExitOnLoop {
   std::weak_ptr<AgentCore> agent;
+  node::StackThread& thread;
 
   ~ExitOnLoop() {
     const std::shared_ptr<AgentCore> core = agent.lock();
     if (!core || !core->on_loop()) return;  // the thread ends in order
-    const auto deadline = std::chrono::steady_clock::now() + Agent::kStopGrace;
-    const auto flushed = std::make_shared<bool>(false);
     base::loop_is_exiting() = true;
     // The destructors of registrations come too late for this loop.
-    (void)core->post([core = core.get(), flushed] {
-      core->owners().deregister_all();
-      ModeStack::of(core->parts()).flush([flushed] { *flushed = true; });
-    });
-    static_cast<env::AsioEnv*>(core->parts().env)->run_nested([&] {
-      return (*flushed && !core->is_writing()) || std::chrono::steady_clock::now() >= deadline;
-    });
+    (void)core->post([core = core.get()] { core->owners().deregister_all(); });
+    thread.stop_nested();
     base::loop_is_exiting() = false;
   }
 };
 
 }  // namespace
 
-void add_exit_handling(std::shared_ptr<AgentCore> core, std::function<void()> stop) {
+void add_exit_handling(std::shared_ptr<AgentCore> core, node::StackThread& thread) {
   [[maybe_unused]] static const int registered = std::atexit(flush_live_agents);
   tls::call_before_cleanup(stop_live_agents);
-  (void)core->post([agent = std::weak_ptr(core)] { thread_local const ExitOnLoop kGuard{agent}; });
+  (void)core->post([agent = std::weak_ptr(core), &thread] {
+    thread_local const ExitOnLoop kGuard{agent, thread};
+  });
   const auto entry = std::make_shared<LiveAgents::Entry>();
   entry->core = std::move(core);
-  entry->stop = std::move(stop);
+  entry->stop = [&thread] { thread.join(); };
   const std::lock_guard lock(live_agents().mutex);
   live_agents().entries.push_back(entry);
 }

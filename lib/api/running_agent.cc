@@ -50,7 +50,7 @@ Result<std::unique_ptr<RunningAgent>> RunningAgent::start(const AgentOptions& op
   if (!started.ok()) return started;
   RunningAgent& self = **started;
   self.follow(std::move(files));
-  if (self.thread_) add_exit_handling(self.core_, [&self] { self.thread_->join(); });
+  if (self.thread_) add_exit_handling(self.core_, *self.thread_);
   return started;
 }
 

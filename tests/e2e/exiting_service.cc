@@ -8,6 +8,7 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include <openssl/ssl.h>
@@ -61,6 +62,9 @@ int end_callback_thread() {
 /// Further callbacks would wait for the mutex.
 void exit_in_callback(bool of_watch) {
   static std::mutex mutex;
+  static const std::jthread kReader([](const std::stop_token& stop) {
+    while (!stop.stop_requested()) (void)global_service.agent->kv().get("k").get();
+  });
   const auto leave = [](const auto&) {
     mutex.lock();
     for (int i = 0; i < 50; ++i)

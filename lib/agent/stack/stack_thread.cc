@@ -64,11 +64,21 @@ StackThread::~StackThread() { join(); }
 
 void StackThread::join() {
   if (!thread_.joinable()) return;
+  if (thread_.get_id() == std::this_thread::get_id()) return thread_.detach();  // after stop_nested()
   env_->post([this] { stop(); });
   thread_.join();
 }
 
+void StackThread::stop_nested() {
+  const auto deadline = std::chrono::steady_clock::now() + kBusyGrace + kStopGrace;
+  env_->post([this] { stop(); });
+  env_->run_nested([&] { return has_shut_down_ || std::chrono::steady_clock::now() >= deadline; });
+  busy_timer_.reset();
+  stack_.reset();
+}
+
 void StackThread::stop() {
+  if (std::exchange(stopping_, true)) return;
   if (!stack_) return env_->stop();
   if (hooks_.end) hooks_.end();
   shut_down_by(std::chrono::steady_clock::now() + kBusyGrace);
@@ -80,7 +90,12 @@ void StackThread::shut_down_by(std::chrono::steady_clock::time_point deadline) {
     return busy_timer_->start(std::chrono::milliseconds(1), [this, deadline] { shut_down_by(deadline); });
   }
   // Stopped in a turn of its own: what was posted before, such as somebody's last words, is still run.
-  stack_->shutdown(kStopGrace, [this] { env_->post([this] { env_->stop(); }); });
+  stack_->shutdown(kStopGrace, [this] {
+    env_->post([this] {
+      has_shut_down_ = true;
+      env_->stop();
+    });
+  });
 }
 
 void StackThread::post(UniqueFunction<void(Stack&)> task) {

@@ -33,6 +33,8 @@ class StackThread {
   ~StackThread();
   /// Stops as the destructor does.
   void join();
+  /// Stops likewise, from a callback on its own thread that will never return.
+  void stop_nested();
   StackThread(const StackThread&) = delete;
   StackThread& operator=(const StackThread&) = delete;
 
@@ -57,6 +59,7 @@ class StackThread {
   Hooks hooks_;
   std::unique_ptr<Stack> stack_;  // the loop's
   std::unique_ptr<env::Timer> busy_timer_;
+  bool stopping_ = false, has_shut_down_ = false;  // the loop's
   std::thread thread_;
 };
 
