@@ -401,6 +401,9 @@ def checks_outlast_reloads(folder):
 
     expect("maintenance and added checks stay", set(reload()), {"top", "extra", "_service_maintenance:web"})
     eventually("reloads do not extend a TTL", lambda: reload()["top"]["Status"] == "critical", interval=0.3)
+    agent.request("PUT", "/v1/agent/service/register", {"Name": "api", "Checks": [{"TTL": "1h"}, {"TTL": "1h"}]})
+    agent.configure({"service": {"name": "api", "check": {"ttl": "1h"}}})
+    expect("a file replaces a registration with its checks", set(reload()), {"service:api"})
 
 
 def _written(folder, config):

@@ -388,12 +388,15 @@ Status AntiEntropy::status() const {
 }
 
 Status AntiEntropy::first_refusal() const {
+  const auto passes = [](const Status& status) {
+    return base::is_outage(status) || status.code() == Code::kResourceExhausted;
+  };
   for (const auto& [id, failure] : failures_) {
-    if (!base::is_outage(failure.status))
+    if (!passes(failure.status))
       return {failure.status.code(),
               (id.empty() ? "the node" : "service " + id) + ": " + failure.status.message()};
   }
-  return base::is_outage(compare_failure_) ? Status() : compare_failure_;
+  return passes(compare_failure_) ? Status() : compare_failure_;
 }
 
 void AntiEntropy::retry(const std::string& id) {

@@ -95,7 +95,7 @@ class AntiEntropy {
   };
 
   bool waits_for_node(const SyncUnit& unit) const { return !node_denied_ && state_.needs_node_first(unit); }
-  /// Leaves out outages, which all agents would report at once.
+  /// Leaves out outages and overload, which all agents would report at once.
   Status first_refusal() const;
   void start_pushes();
   void start_push(SyncUnit& unit, Push&& push);

@@ -123,9 +123,7 @@ bool DefinitionStore::erase_service(std::string_view id) {
 bool DefinitionStore::erase_check(std::string_view id, std::string_view service_id) {
   open_->concerns.insert(check_key(id));
   if (!service_id.empty()) open_->concerns.insert(service_key(service_id));
-  const bool check = add(Kind::kCheck, id, std::nullopt);
-  const bool state = add(Kind::kState, id, std::nullopt);
-  return check || state;
+  return add(Kind::kCheck, id, std::nullopt);
 }
 
 void DefinitionStore::erase_state(std::string_view check_id) {
@@ -250,12 +248,20 @@ void DefinitionStore::settle(Batch& batch) {
     ++failures;
     if (first == nullptr) first = &change->status;
   }
-  if (!batch.changes.empty()) task_.report(first != nullptr ? *first : Status());
+  if (!batch.changes.empty()) {
+    last_result_ = first != nullptr ? *first : Status();
+    last_result_at_ = env_.clock().monotonic();
+  }
   if (first == nullptr) return;
   env_.log().write(Level::kError, "agent",
                    "failed to save a registration: " + first->to_string() +
                        (failures > 1 ? " (and " + std::to_string(failures - 1) + " more)" : ""));
   if (!batch.failed.keys.empty()) revert(batch);
+}
+
+/// A change that failed is not repeated, so no success may follow.
+Status DefinitionStore::recent_failure() const {
+  return env_.clock().monotonic() - last_result_at_ < std::chrono::minutes(1) ? last_result_ : Status();
 }
 
 void DefinitionStore::fail_waiting(Batch& batch) {

@@ -79,7 +79,7 @@ class DefinitionStore {
   void put(const StoredCheck& check);
   /// Returns whether there was something to remove.
   bool erase_service(std::string_view id);
-  /// The check and its state; `service_id` is whose it is, or empty.
+  /// Leaves its state. `service_id` is whose it is, or empty.
   bool erase_check(std::string_view id, std::string_view service_id);
   void erase_state(std::string_view check_id);
   /// The change has to do with this service as well, or (empty) with the node.
@@ -141,6 +141,7 @@ class DefinitionStore {
   bool add(Kind kind, std::string_view id, std::optional<std::string> content);
   void enqueue(std::unique_ptr<Change> change);
   void start_batch();
+  Status recent_failure() const;
   void finish_later();
   void finish_batch();
   /// Brings what is known here in line with how the batch ended.
@@ -164,7 +165,9 @@ class DefinitionStore {
   std::string put_aside(const std::string& path, const Status& why);
 
   env::Env& env_;
-  env::BackgroundTask task_{env_, "files"};
+  Status last_result_;
+  Duration last_result_at_{};
+  env::BackgroundTask task_{env_, "files", [this] { return recent_failure(); }};
   const std::string data_dir_;
   UniqueFunction<void(Reverted)> reverted_;
   std::set<std::string> present_;  // paths that are there, or will be

@@ -69,6 +69,7 @@ void NodeAgent::on_check_removed(const std::string& id) {
   if (proxies_ != nullptr) proxies_->on_check_removed(id, state_.checks().at(id).service_id.str());
   if (!store_ || restoring_) return;
   store_->erase_check(id, state_.checks().find(id)->second.service_id);
+  store_->erase_state(id);
 }
 
 namespace {

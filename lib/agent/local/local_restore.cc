@@ -17,11 +17,12 @@ using model::Origin;
 void NodeAgent::keep_check(const CheckSpec& spec) {
   if (!store_ || restoring_) return;
   // What a TTL check's last report said goes with the check that it was of: a later one begins anew.
-  // Nor may a saved report outlast a TTL that has become shorter.
-  const auto kept = kept_until_.find(spec.id);
-  const bool keeps_state = spec.kind() == CheckKind::kTtl && spec.origin != Origin::kConfig &&
-                           (kept == kept_until_.end() || kept->second - env_.clock().wall() <= spec.ttl);
-  if (!keeps_state) kept_until_.erase(spec.id);
+  if (spec.kind() != CheckKind::kTtl) {
+    kept_until_.erase(spec.id);
+    store_->erase_state(spec.id);
+  } else if (kept_until_.contains(spec.id)) {
+    keep_state(spec.id, false, [](const Result<Unit>&) {});  // the deadline may have moved
+  }
   if (spec.origin == Origin::kConfig) {  // the file is read again; what it replaces must not come back
     store_->erase_check(spec.id, spec.service_id);
     return;
@@ -30,7 +31,6 @@ void NodeAgent::keep_check(const CheckSpec& spec) {
   if (found == state_.checks().end() || !found->second.record) return;
   StoredCheck stored{*found->second.record, spec, spec.token};
   if (found->second.kind == CheckKind::kMaintenance) stored.spec.reset();
-  if (!keeps_state) store_->erase_state(spec.id);
   store_->put(stored);
 }
 
@@ -48,11 +48,14 @@ void NodeAgent::keep_state(const std::string& id, bool changed, Async<Unit>::Cal
   const auto [kept_until, is_first] = kept_until_.try_emplace(id);
   auto& until = kept_until->second;
   changed = changed || is_first;  // for the disk it is news
-  // A report that says nothing new moves the end of the TTL only: it is kept when half of that is over.
-  const auto half = std::chrono::duration_cast<std::chrono::system_clock::duration>(check.ttl / 2);
-  if (!changed && until - now > half) return done(Unit{});
-  until = now + std::chrono::duration_cast<std::chrono::system_clock::duration>(
-                    std::min<Duration>(check.ttl, std::chrono::hours(24 * 365)));
+  // The saved deadline is never early, and has some slack so that frequent reports are not all written.
+  using WallDuration = std::chrono::system_clock::duration;
+  constexpr Duration kLongest = std::chrono::years(1);
+  const auto deadline =
+      now + std::chrono::duration_cast<WallDuration>(std::min(check.deadline - this->now(), kLongest));
+  const auto slack = std::chrono::duration_cast<WallDuration>(std::min(check.ttl, kLongest) / 20);
+  if (!changed && until >= deadline && until <= deadline + 2 * slack) return done(Unit{});
+  until = deadline + slack;
   const StoredState state{id, check.record->status.str(), check.record->output.str(), until};
   if (!changed) {
     done(Unit{});
@@ -83,6 +86,7 @@ std::optional<LocalState::LastWord> NodeAgent::recall(const std::string& id) {
   before_restart_.check_statuses.erase(id);  // the report counts, also if it has expired
   StoredState& state = kept.mapped();
   if (state.expires <= env_.clock().wall() || !model::is_check_status(state.status)) return std::nullopt;
+  kept_until_[id] = state.expires;
   return LocalState::LastWord{std::move(state.status), std::move(state.output),
                               state.expires - env_.clock().wall()};
 }

@@ -255,7 +255,8 @@ Result<SyncUnit*> LocalState::register_service(ServiceSpec spec, Duration now) {
                          unit.service && unit.token == spec.token && unit.service->same_content(spec.service);
   unit.service = std::make_shared<const ServiceInstance>(std::move(spec.service));
   unit.token = std::move(spec.token);
-  unit.origin = spec.origin;
+  const bool moves_to_file =
+      std::exchange(unit.origin, spec.origin) != spec.origin && spec.origin == model::Origin::kConfig;
   unit.sidecar = spec.is_sidecar;
   if (!unchanged) mark_dirty(unit);
   if (options_.before_restart != nullptr) {
@@ -267,7 +268,11 @@ Result<SyncUnit*> LocalState::register_service(ServiceSpec spec, Duration now) {
   }
 
   std::set<std::string, std::less<>> unwanted;
-  if (spec.replace_existing_checks) unwanted = unit.checks;
+  if (spec.replace_existing_checks || moves_to_file) unwanted = unit.checks;
+  if (moves_to_file)
+    std::erase_if(unwanted, [this](const std::string& id) {
+      return checks_.at(id).kind == model::CheckKind::kMaintenance;
+    });
   for (const CheckSpec& check : spec.checks) {
     unwanted.erase(check.id);
     add_check(unit, check, Shape::kEmbedded, now);
@@ -329,7 +334,8 @@ Result<SyncUnit*> LocalState::update_check(std::string_view id, std::string_view
   }
   OwnCheck& check = found->second;
   check.last_report = options_.discard_output ? std::string() : health::cut_output(output, check.max_output);
-  expiry_.set(found->first, later(now, check.ttl));
+  check.deadline = later(now, check.ttl);
+  expiry_.set(found->first, check.deadline);
   const bool failure = status == model::kCritical;
   check.failures = failure ? check.failures + 1 : 0;
   check.successes = failure ? 0 : check.successes + 1;
@@ -411,7 +417,12 @@ void LocalState::add_check(SyncUnit& unit, const CheckSpec& spec, Shape shape, D
   check.kind = shape == Shape::kMaintenance ? model::CheckKind::kMaintenance : spec.kind();
   check.origin = spec.origin;
   check.service_id = record.service_id;
-  if (!known) check.has_result = shape == Shape::kMaintenance;
+  if (!known) {
+    check.has_result = shape == Shape::kMaintenance;
+    // Checks from the data directory are added before the node is in sync.
+    check.is_unproven = node_in_sync_ && spec.origin != model::Origin::kConfig &&
+                        (shape != Shape::kMaintenance || unit.id.empty());
+  }
   if (!known || (spec.origin != model::Origin::kConfig && check.token != spec.token)) {
     check.in_catalog = false;
     check.has_new_token = !added;
@@ -454,7 +465,8 @@ void LocalState::add_check(SyncUnit& unit, const CheckSpec& spec, Shape shape, D
   if (check.ttl == Duration::zero()) {
     expiry_.clear(id);
   } else if (!keeps_deadline) {
-    expiry_.set(id, later(now, ttl_left));
+    check.deadline = later(now, ttl_left);
+    expiry_.set(id, check.deadline);
   }
   if (!unchanged) mark_dirty(unit, id, check);
   if (check.kind == model::CheckKind::kAlias && spec.alias_node.empty()) {

@@ -53,6 +53,7 @@ struct OwnCheck {
   model::CheckKind kind = model::CheckKind::kTtl;
   model::Origin origin = model::Origin::kApi;
   Duration ttl{};         ///< 0: it is no TTL check
+  Duration deadline{};    ///< of the TTL
   Duration interval{};    ///< 0: it does not run
   Duration reap_after{};  ///< its service goes when it was critical for so long; 0: never
   base::Text alias_of;    ///< the local service that it mirrors; empty: it does not, or the node
@@ -67,6 +68,7 @@ struct OwnCheck {
   bool borrows_token = false;  ///< its next push has its service's token, or for a node the agent's
   bool in_catalog = false;     ///< the catalog has accepted it at some time
   bool has_new_token = false;  ///< the catalog's record may be that of another token
+  bool is_unproven = false;    ///< a caller has added it, and every push was denied
   bool denied = false;         ///< its last push was
   bool has_result = false;     ///< its status is not just the initial one
 };
@@ -295,7 +297,7 @@ class LocalState {
   bool has_failed(const SyncUnit& unit, const std::string& check_id) const;
   void drop_dirty_checks(SyncUnit& unit);
   void set_central_maintenance(SyncUnit& unit, const model::CheckPtr& check);
-  /// False if that would register a check that has not failed.
+  /// False if that would register a check that has not failed, or is unproven.
   bool push_with_service_token(SyncUnit& unit, const std::string& check_id);
   Push deregistration(std::string token, std::string service_id, std::string check_id) const;
   model::RegisterCommand node_command() const;

@@ -130,7 +130,7 @@ bool LocalState::push_with_service_token(SyncUnit& unit, const std::string& chec
   const auto found = checks_.find(check_id);
   if (found == checks_.end() || found->second.service_id != unit.id) return false;
   OwnCheck& check = found->second;
-  if (!check.in_catalog && !has_failed(unit, check_id)) return false;
+  if (!check.in_catalog && (check.is_unproven || !has_failed(unit, check_id))) return false;
   check.borrows_token = true;
   mark_dirty(unit, check_id, check);
   return true;
@@ -152,7 +152,7 @@ void LocalState::push_applied(SyncUnit& unit, const Push& push) {
     const auto found = checks_.find(id);
     if (found == checks_.end()) continue;
     found->second.in_catalog = !push.removal;
-    found->second.denied = false;
+    found->second.denied = found->second.is_unproven = false;
   }
 }
 
@@ -271,6 +271,7 @@ void LocalState::settle_check(SyncUnit& unit, const std::string& id, bool accept
   if (found == checks_.end() || found->second.service_id != unit.id) return;
   OwnCheck& check = found->second;
   if (!accepted) {
+    if (!check.denied) check.is_unproven = false;  // its token may end before the servers are back
     mark_dirty(unit, id, check);
   } else if (!check.record && !check.dirty) {
     unit.checks.erase(id);

@@ -362,16 +362,26 @@ TEST_CASE_METHOD(RevokedToken, "A withdrawn service returns only with a valid to
   CHECK(catalog.checks.at("service:web").status == "passing");
 }
 
-TEST_CASE_METHOD(RevokedToken, "A refused token registers no check until that fails", "[anti_entropy]") {
+TEST_CASE_METHOD(RevokedToken, "A refused token registers no check", "[anti_entropy]") {
   model::CheckSpec check = ttl_check("extra", 24h, GENERATE("web", ""));
   revoked = check.token = "check";
   ok(agent->register_check(check, {}));
-  if (GENERATE(false, true)) report("extra", "passing");
+  ok(agent->set_node_maintenance(true, "", {.token = "check"}));
+  report("extra", "critical");
   world.run_for(5min);
   CHECK_FALSE(catalog.checks.contains("extra"));
   CHECK(catalog.services.contains("web"));
-  report("extra", "critical");
-  CHECK(catalog.checks.at("extra").status == "critical");
+  CHECK_FALSE(catalog.checks.contains("_node_maintenance"));
+}
+
+TEST_CASE_METHOD(RevokedToken, "Node maintenance arrives although its token ends during an outage",
+                 "[anti_entropy]") {
+  revoked = "operator";
+  const Status denial = std::exchange(refusal, {Code::kUnavailable, "No cluster leader"});
+  ok(agent->set_node_maintenance(true, "", {.token = "operator"}));
+  refusal = denial;
+  world.run_for(1min);
+  CHECK(catalog.checks.contains("_node_maintenance"));
 }
 
 TEST_CASE_METHOD(RevokedToken, "A refused token redefines no check until that fails", "[anti_entropy]") {

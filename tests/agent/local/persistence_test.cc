@@ -148,13 +148,16 @@ TEST_CASE("What a TTL check said ends with its TTL", "[persistence]") {
   CHECK(m.check("c")->output.empty());
 }
 
-TEST_CASE("A restart does not extend a TTL", "[persistence]") {
+TEST_CASE("A restart neither extends nor shortens a TTL", "[persistence]") {
   Machine m;
   const bool is_reported = GENERATE(true, false);
   model::CheckSpec check = ttl_check("c", 12s);
   if (!is_reported) check.status = "passing";
   m.ok(m.agent->register_check(check, {}));
-  if (is_reported) m.ok(m.agent->update_check("c", "passing", "fine", {}));
+  for (int reports = 0; is_reported && reports < 2; ++reports) {
+    m.world.run_for(5s);
+    m.ok(m.agent->update_check("c", "passing", "fine", {}));
+  }
   m.world.run_for(8s);
   m.crash();
   CHECK(m.check("c")->status == "passing");
@@ -472,14 +475,17 @@ TEST_CASE("TTL checks of configuration files go on as they were", "[persistence]
   check.origin = model::Origin::kConfig;
   m.ok(m.agent->register_check(check, {}));
   m.ok(m.agent->update_check("c", "passing", "fine", {}));
-  m.agent.reset();
-  NodeAgent::Options options;
-  options.data_dir = "/data";
-  m.agent = std::make_unique<NodeAgent>(m.env, m.catalog, identity_of("n"), options);
-  REQUIRE(m.agent->load().ok());
-  m.ok(m.agent->register_check(check, {}));
-  m.agent->restore();
-  CHECK(m.check("c")->status == "passing");
+  m.ok(m.agent->register_check(check, {}));  // a reload
+  for (int restarts = 0; restarts < 2; ++restarts) {
+    m.agent.reset();
+    NodeAgent::Options options;
+    options.data_dir = "/data";
+    m.agent = std::make_unique<NodeAgent>(m.env, m.catalog, identity_of("n"), options);
+    REQUIRE(m.agent->load().ok());
+    m.ok(m.agent->register_check(check, {}));
+    m.agent->restore();
+    CHECK(m.check("c")->status == "passing");
+  }
   m.restart();  // without the configuration: then its state goes
   CHECK(m.files("/checks/state") == 0);
 }
