@@ -35,15 +35,18 @@ EXEMPT = ("tools/check_repo.py", "bench/side_by_side/", "tests/conformance/")
 TEXT = (".h", ".cc", ".py", ".sh", ".cmake", ".txt", "run", "setup", "test", "lint", "build", "format")
 
 # An agent's file that starts timers and logs failures reports to an env::BackgroundTask, or is listed here.
-AGENT_CODE = ("lib/node/", "lib/cluster/", "lib/agent/local/", "lib/audit/", "lib/foundation/")
+AGENT_CODE = ("lib/node/", "lib/cluster/", "lib/agent/local/", "lib/agent/proxycfg/", "lib/agent/cloud/", "lib/audit/",
+              "lib/foundation/", "lib/frontend/", "daemon/")
 NEEDS_NO_TASK = {
     "doctor finds its failures by a rule for the cluster, or by polling": """
         node/backups node/cluster_bootstrap node/doctor ca/vault_authority ca/vault_client gossip/retry_join leader/autopilot
-        local/anti_entropy peering/stream raft/membership raft/node raft/node_recovery raft/node_storage raft/tcp_transport
-        server/server_apply""",
+        local/anti_entropy peering/stream raft/membership raft/node raft/node_recovery raft/tcp_transport
+        server/server_apply local/definition_store cloud/lookup_runner""",
     "it logs single events": """
         node/cluster_leave node/cluster_member node/listeners leader/protection_reporter local/local_agent local/node_events
-        log/log_clock log/raft_log server/server""",
+        log/log_clock log/raft_log server/server dns/udp_server http/process_monitors""",
+    "it serves one caller, or runs outside the agent": """
+        proxycfg/catalog_proxy xds/stream proxy/proxy proxy/self_registration proxy/sidecar""",
 }
 
 

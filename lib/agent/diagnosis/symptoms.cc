@@ -9,7 +9,8 @@ namespace {
 
 constexpr auto kSymptoms = std::to_array<SymptomInfo>({
     {"cert", "certificate", "The agent's TLS certificate",
-     "Issue a new one with `discoveryd tls cert create`, replace cert_file and key_file, and send the agent "
+     "Issue a new one with `discoveryd secure -renew` or `discoveryd tls cert create`, replace cert_file and "
+     "key_file, and send the agent "
      "SIGHUP."},
     {"ca", "certificate", "The CA certificate of the agent's TLS",
      "Add a new CA to ca_file on every agent, then reissue the agents' certificates from it."},
@@ -91,7 +92,7 @@ constexpr auto kSymptoms = std::to_array<SymptomInfo>({
      TaskRule{Severity::kWarning, {}}},
     {"tls", "tls", "Peers would reject the agent's TLS files",
      "Find the cause with `discoveryd validate`, replace the files, and run `discoveryd reload`.",
-     TaskRule{Severity::kCritical, {}}},
+     TaskRule{Severity::kWarning, {}}},
     {"log", "log", "The agent's log file cannot be written", "Check the space and permissions of log_file.",
      TaskRule{Severity::kWarning, {}}},
     {"ext", "extension", "An Envoy extension is stored but not applied",

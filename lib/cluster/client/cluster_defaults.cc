@@ -76,7 +76,7 @@ void ClusterDefaults::refresh() {
 
 void ClusterDefaults::on_probed(const Result<RevealedDefaults>& result) {
   probing_ = false;
-  task_.report(result.status());
+  if (result.status().code() != Code::kResourceExhausted) task_.report(result.status());
   const Duration interval = result.ok() ? kRefreshInterval : kRetryInterval;
   timer_->start(interval / 2 + env_.random().below(interval / 2), [this] { refresh(); });
   if (result.ok()) {

@@ -74,6 +74,10 @@ void Peer::run() {
              !terminated_) {
     dial();
   }
+  rejection_task_.report(
+      stream_ && stream_->has_rejections()
+          ? Status(Code::kFailedPrecondition, "a service was not imported or exported; the log names it")
+          : Status());
   if (in_flight_ > 0) return;
   if (!writes_.empty() && (proposed_ == writes_.size() || !write_error_.ok())) finish_writes();
   if (writes_.empty() && !held_) writes_ = plan_upkeep();

@@ -55,6 +55,7 @@ class Peer {
   const Context& context_;
   model::PeeringPtr record_;
   env::BackgroundTask stream_task_{context_.env, "peering", record_->name};
+  env::BackgroundTask rejection_task_{context_.env, "peering", record_->name};
   env::BackgroundTask write_task_{context_.env, "peering", record_->name};
   Importer importer_;
   bool woken_ = false;

@@ -367,6 +367,7 @@ class Node {
 
   env::Env& env_;
   env::BackgroundTask snapshot_task_{env_, "snapshot"};
+  env::BackgroundTask compaction_task_{env_, "files", "compacting the Raft log"};
   const NodeOptions options_;
   Consumer& consumer_;
   Transport* const transport_;

@@ -136,6 +136,7 @@ void Node::keep_reserve() {
 void Node::land(Job& job) {
   job_runs_ = installing_ = false;
   if (!broken_.ok()) return;
+  if (job.drop_until > 0) compaction_task_.report(job.compacted);
   report_failure("compact the log", job.compacted);
   report_failure("read log entries for a follower", job.read);
   const bool full = job.result.code() == Code::kResourceExhausted;

@@ -97,7 +97,7 @@ class DatagramSink final : public SinkBase {
     to_ = at;
     look_up_again_ = parts_.env.clock().monotonic() + kNameLifetime;
     const bool is_v6 = at.address.find(':') != std::string::npos;
-    if (socket_ != nullptr && is_v6 == is_v6_) return;
+    if (socket_ != nullptr && is_v6 == is_v6_) return recover();
     is_v6_ = is_v6;
     auto socket = parts_.env.bind({is_v6 ? "::" : "0.0.0.0", 0}, {});
     if (!socket.ok()) return fail(socket.status());
