@@ -48,11 +48,12 @@ class BucketStore final : public BackupStore {
   cloud::Step remove(const std::string& name) override { return client_->remove(folder_ + name, finished); }
 
   cloud::Step append(const std::string& name, const std::string& /*origin*/, std::string_view piece,
-                     bool last) override {
+                     bool last, BackupFacts& facts) override {
     if (!transfer_) transfer_.emplace().upload.key = folder_ + name;
     transfer_->digest.add(piece);
     transfer_->buffer += piece;
     if (!last) return transfer_->buffer.size() < part_bytes() ? Status() : send_part(finished);
+    transfer_->facts = &facts;
     sent_key_ = transfer_->upload.key;
     sent_sha256_ = transfer_->digest.finish();
     if (transfer_->upload.id.empty()) {
@@ -95,7 +96,7 @@ class BucketStore final : public BackupStore {
     cloud::S3Upload upload;  ///< without an ID while the archive fits into one request
     std::string buffer;
     base::Sha256 digest;
-    BackupFacts facts;
+    BackupFacts* facts;  ///< set with the last piece
   };
 
   static cloud::Step finished() { return Status(); }
@@ -124,7 +125,7 @@ class BucketStore final : public BackupStore {
   }
 
   cloud::Step verify_new() {
-    return read_back(transfer_->upload.key, transfer_->facts, [this] {
+    return read_back(transfer_->upload.key, *transfer_->facts, [this] {
       transfer_.reset();
       return finished();
     });

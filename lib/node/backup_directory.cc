@@ -37,8 +37,8 @@ class DirectoryStore final : public BackupStore {
     return removed.code() == Code::kNotFound ? Status() : removed;
   }
 
-  cloud::Step append(const std::string& name, const std::string& origin, std::string_view piece,
-                     bool last) override {
+  cloud::Step append(const std::string& name, const std::string& origin, std::string_view piece, bool last,
+                     BackupFacts& facts) override {
     if (!file_) {
       unfinished_ = names_.unfinished(origin);
       auto opened = files_.open(locate(unfinished_), env::Files::Access::kWrite);
@@ -52,7 +52,6 @@ class DirectoryStore final : public BackupStore {
       return status;
     }
     if (status.ok()) status = file_->sync();
-    BackupFacts facts;
     if (status.ok()) status = verify_file(*file_, facts);
     if (status.ok() &&
         files_.open(locate(name), env::Files::Access::kRead).status().code() != Code::kNotFound)

@@ -11,11 +11,12 @@
 
 namespace discovery::node {
 
-/// A checksum of the target and the rows, then a row "NAME BYTES ORIGIN" for each backup.
+/// A checksum of the target and the rows, then a row "NAME BYTES ORIGIN [KEPT_UNTIL]" for each backup.
 std::string format_backup_index(const std::string& target, const BackupIndex& index) {
   std::string rows;
   for (const auto& [name, facts] : index)
-    rows += name + " " + std::to_string(facts.bytes) + " " + facts.origin + "\n";
+    rows += name + " " + std::to_string(facts.bytes) + " " + facts.origin +
+            (facts.kept_until == 0 ? "" : " " + std::to_string(facts.kept_until)) + "\n";
   return base::sha256_hex(target + rows) + "\n" + rows;
 }
 
@@ -23,9 +24,11 @@ BackupIndex parse_backup_index(const std::string& target, std::string_view text)
   BackupIndex index;
   for (const std::string_view row : base::split(text, '\n')) {
     const std::vector<std::string_view> fields = base::split(row, ' ');
-    if (fields.size() != 3) continue;
-    if (const Result<std::uint64_t> bytes = base::parse_go_uint(fields[1]); bytes.ok())
-      index[std::string(fields[0])] = {std::string(fields[2]), *bytes};
+    if (fields.size() < 3) continue;
+    const Result<std::uint64_t> bytes = base::parse_go_uint(fields[1]);
+    const Result<std::uint64_t> kept_until = base::parse_go_uint(fields.size() > 3 ? fields[3] : "0");
+    if (bytes.ok() && kept_until.ok())
+      index[std::string(fields[0])] = {std::string(fields[2]), *bytes, *kept_until};
   }
   return format_backup_index(target, index) == text ? index : BackupIndex();
 }
@@ -54,6 +57,8 @@ Status BackupInspector::finish() {
     return invalid_argument("unsupported snapshot version");
   if ((*meta)["Size"].text != std::to_string(tar_.drained()))
     return invalid_argument("the state has the wrong size");
+  if (const Result<std::uint64_t> index = base::parse_go_uint((*meta)["Index"].text); index.ok())
+    facts_.raft_index = *index;
   std::string origin = (*meta)["ClusterID"].text;
   // A server writes its own ID for every member.
   const std::vector<cloud::Node>& servers = (*meta)["Configuration"]["Servers"].children;

@@ -19,6 +19,8 @@ struct BackupFacts {
   /// The ID of the cluster that saved it, or of the node if the cluster had none. Empty: it cannot be told.
   std::string origin{};
   std::uint64_t bytes = 0;
+  std::uint64_t kept_until = 0;  ///< Unix time before which it is exempt from the retention
+  std::uint64_t raft_index = 0;  ///< of its state; known only after a read
 };
 
 /// By name. It is a cache: a missing entry costs one more read of that archive.

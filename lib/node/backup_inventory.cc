@@ -52,6 +52,9 @@ Status BackupInventory::open(std::uint64_t epoch) {
   epoch_ = epoch;
   if (const Result<std::string> text = env_.files().read(index_path_, kMaxIndexBytes); text.ok())
     index_ = parse_backup_index(store_->locate(""), *text);
+  for (const auto& [name, facts] : index_) {
+    if (facts.origin.starts_with(source_.node_id + "/")) client_origin_ = facts.origin;
+  }
   return store_->prepare();
 }
 
@@ -74,26 +77,28 @@ bool BackupInventory::is_listed(const BackupName& name) const {
   return std::ranges::find(listed_, name.text, &BackupName::text) != listed_.end();
 }
 
-bool BackupInventory::is_own(const BackupName& name) const {
-  const auto known = index_.find(name.text);
+bool BackupInventory::is_own(const std::string& name) const {
+  const auto known = index_.find(name);
   if (known == index_.end() || known->second.origin.empty()) return false;
+  if (!source_.cluster_id) return known->second.origin == client_origin_;
   return known->second.origin == source_.node_id || known->second.origin == source_.cluster_id();
 }
 
-void BackupInventory::protect_newest(Duration period) {
-  const Duration now = env_.clock().monotonic();
-  if (const std::vector<BackupName> names = own(); now >= protected_until_ && !names.empty()) {
-    protected_ = names.back().text;
-    protected_until_ = now + period;
-  }
+/// It goes by the index, because the storage may be down.
+void BackupInventory::protect_newest(Duration period, const Done& done) {
+  const auto newest =
+      std::find_if(index_.rbegin(), index_.rend(), [this](const auto& row) { return is_own(row.first); });
+  if (newest == index_.rend()) return done();
+  newest->second.kept_until = to_unix_seconds(env_.clock().wall() + period);
+  save_index(done);
 }
 
 std::vector<BackupName> BackupInventory::own() const {
+  const std::uint64_t now = to_unix_seconds(env_.clock().wall());
   std::vector<BackupName> names = listed_;
-  std::erase_if(names,
-                [this](const BackupName& name) { return name.unix_seconds < epoch_ || !is_own(name); });
-  if (env_.clock().monotonic() < protected_until_)
-    std::erase_if(names, [this](const BackupName& name) { return name.text == protected_; });
+  std::erase_if(names, [&](const BackupName& name) {
+    return name.unix_seconds < epoch_ || !is_own(name.text) || now < index_.at(name.text).kept_until;
+  });
   return names;
 }
 
@@ -103,7 +108,8 @@ void BackupInventory::verify(const BackupName& name, const Then& then) {
         // A known origin stays, so that an own backup still expires after it has decayed.
         if ((verified.ok() || verified.code() == Code::kDataLoss) && index_[name.text].origin.empty())
           index_[name.text] = read_;
-        if (verified.ok() && !is_own(name)) return then({Code::kConflict, "another cluster has saved it"});
+        if (verified.ok() && !is_own(name.text))
+          return then({Code::kConflict, "another cluster has saved it"});
         if (!verified.ok()) warn("cannot verify " + store_->locate(name.text) + ": " + verified.message());
         then(verified);
       });
@@ -121,7 +127,7 @@ void BackupInventory::find_intact(std::uint64_t now, const Found& found) {
   std::vector<BackupName> candidates = listed_;
   std::erase_if(candidates, [&](const BackupName& name) {
     return !name.names_node || name.unix_seconds < epoch_ || name.unix_seconds > now ||
-           (index_.contains(name.text) && !is_own(name));
+           (index_.contains(name.text) && !is_own(name.text));
   });
   find_intact_in(std::move(candidates), kMaxVerified, found);
 }
@@ -133,20 +139,22 @@ void BackupInventory::find_intact_in(std::vector<BackupName> candidates, int tri
   verify(name, [this, name, candidates, tries_left, found](const Status& verified) {
     if (verified.ok()) return found(name);
     // With an older result, this one would expire first.
-    if (is_inconclusive(verified) && is_own(name)) return found(std::nullopt);
+    if (is_inconclusive(verified) && is_own(name.text)) return found(std::nullopt);
     find_intact_in(candidates, tries_left - 1, found);
   });
 }
 
 void BackupInventory::append(const BackupName& name, std::string_view piece, bool last, const Then& then) {
-  if (written_.origin.empty()) written_.origin = source_.cluster_id();
+  if (written_.origin.empty() && source_.cluster_id) written_.origin = source_.cluster_id();
   if (written_.origin.empty()) written_.origin = source_.node_id;
   written_.bytes += piece.size();
   make_room(piece.size(), name.unix_seconds, [this, name, piece, last, then](const Status& room) {
     if (!room.ok()) return then(room);
-    run([this, name, piece, last] { return store_->append(name.text, written_.origin, piece, last); },
+    run([this, name, piece, last] { return store_->append(name.text, written_.origin, piece, last, read_); },
         [this, name, last, then](const Status& appended) {
-          if (appended.ok() && last) index_[name.text] = std::exchange(written_, {});
+          if (!appended.ok() || !last) return then(appended);
+          if (!source_.cluster_id) written_.origin = client_origin_ = source_.node_id + "/" + read_.origin;
+          index_[name.text] = std::exchange(written_, {});
           then(appended);
         });
   });
@@ -182,14 +190,19 @@ void BackupInventory::make_room(std::uint64_t bytes, std::uint64_t now, const Th
   };
   run(measure, [this, bytes, now, conclude, give_way](const Status&) {
     if (shortage(bytes) == 0 || retain_ == 0) return conclude({});
-    list([this, now, give_way](const Status&) { find_intact(now, give_way); });
+    list([this, bytes, now, conclude, give_way](const Status&) {
+      // A shortage can last, so no archive is read unless some could be deleted.
+      const std::vector<BackupName> names = own();
+      if (names.empty() || choose_for_room(names.back(), shortage(bytes)).empty()) return conclude({});
+      find_intact(now, give_way);
+    });
   });
 }
 
 std::uint64_t BackupInventory::shortage(std::uint64_t bytes) const {
   if (!disk_) return 0;
-  const auto newest =
-      std::find_if(listed_.rbegin(), listed_.rend(), [this](const BackupName& name) { return is_own(name); });
+  const auto newest = std::find_if(listed_.rbegin(), listed_.rend(),
+                                   [this](const BackupName& name) { return is_own(name.text); });
   const std::uint64_t previous = newest == listed_.rend() ? 0 : index_.at(newest->text).bytes;
   const std::uint64_t needed = bytes + backup_reserve(*disk_, std::max(previous, written_.bytes));
   return needed - std::min(needed, disk_->free_bytes);
@@ -240,7 +253,7 @@ void BackupInventory::identify(std::size_t end, int reads_left, const Done& done
 
 void BackupInventory::expire(const BackupName& verified, const Done& done) {
   const auto other = std::ranges::find_if(listed_, [this](const BackupName& name) {
-    return name.names_node && index_.contains(name.text) && !is_own(name);
+    return name.names_node && index_.contains(name.text) && !is_own(name.text);
   });
   if (other != listed_.end() && !std::exchange(warned_of_others_, true))
     warn(

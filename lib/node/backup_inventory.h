@@ -52,6 +52,8 @@ class BackupInventory {
   void find_intact(std::uint64_t now, const Found& found);
   /// Errors: as BackupStore::verify(), and kConflict for another cluster's archive.
   void verify(const BackupName& name, const Then& then);
+  /// Whether a restore may have followed the backup that was verified last. Compaction looks the same.
+  bool may_precede_restore() const { return read_.raft_index < source_.log_base(); }
   /// As verify(), for a backup whose append() has failed. Deletes it if it is damaged.
   void recheck(const BackupName& name, const Then& then);
 
@@ -61,14 +63,14 @@ class BackupInventory {
 
   /// Deletes old backups until `bytes` more leave Raft its reserve. kResourceExhausted if that is impossible.
   void make_room(std::uint64_t bytes, std::uint64_t now, const Then& then);
-  /// Keeps the newest backup for `period`, beyond the retention, unless an earlier one is still protected.
-  void protect_newest(Duration period);
+  /// Keeps the newest backup for `period`, beyond the retention and across restarts.
+  void protect_newest(Duration period, const Done& done);
   /// Applies the retention, removes leftovers and saves the index. Failures are warnings.
   void tidy(const BackupName& verified, const Done& done);
 
  private:
   void run(std::function<cloud::Step()> operation, Then then);
-  bool is_own(const BackupName& name) const;
+  bool is_own(const std::string& name) const;
   std::vector<BackupName> own() const;
   void find_intact_in(std::vector<BackupName> candidates, int tries_left, const Found& found);
   void identify(std::size_t end, int reads_left, const Done& done);
@@ -85,8 +87,9 @@ class BackupInventory {
   const std::string index_path_;  ///< empty: there is no data directory
   std::uint64_t epoch_ = 0;
   BackupIndex index_;
-  std::string protected_;
-  Duration protected_until_{};
+  /// On a client agent, the origin of its latest backup: "NODE_ID/" and the origin in that archive. So it
+  /// owns only what it has saved itself, and nothing from before a rebuild of the cluster.
+  std::string client_origin_;
   bool warned_of_others_ = false;
 
   // The worker uses these while an operation runs.

@@ -13,6 +13,11 @@ constexpr const char* kBackupExtension = ".snap";
 
 }  // namespace
 
+std::uint64_t to_unix_seconds(std::chrono::system_clock::time_point time) {
+  const auto since_epoch = std::chrono::duration_cast<std::chrono::seconds>(time.time_since_epoch());
+  return static_cast<std::uint64_t>(std::max<std::int64_t>(since_epoch.count(), 0));
+}
+
 BackupNames::BackupNames(const std::string& datacenter, const std::string& node)
     : prefix_("discovery-" + datacenter + "-"), suffix_("-" + base::percent_encode(node)) {}
 

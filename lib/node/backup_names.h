@@ -3,6 +3,7 @@
 /// \file
 /// The names of scheduled backups, and which of them expire. Pure.
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -11,6 +12,9 @@
 #include <vector>
 
 namespace discovery::node {
+
+/// Rounds down; 0 for a time before 1970.
+std::uint64_t to_unix_seconds(std::chrono::system_clock::time_point time);
 
 struct BackupName {
   std::uint64_t unix_seconds = 0;

@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "lib/cluster/server/log/raft_log.h"
 #include "lib/cluster/server/server.h"
 #include "lib/foundation/base/and_then.h"
 #include "lib/node/host_facts.h"
@@ -33,11 +34,19 @@ BackupSource make_backup_source(Role& role, const agent::Config& config, std::st
         server->ask_itself(model::GetLeader{}),
         [](const model::Answer& answer) -> Async<std::uint64_t> { return answer.meta.epoch; });
   };
+  std::function<std::string()> cluster_id;
+  if (server != nullptr) cluster_id = [server] { return server->log().cluster_id().value_or(""); };
+  const auto log_base = [server] {
+    const auto* const log =
+        server != nullptr ? dynamic_cast<const server::RaftLog*>(&server->log()) : nullptr;
+    return log != nullptr ? log->node().core().log().base().index : 0;
+  };
   return {.node_id = std::move(node_id),
-          .cluster_id = [server] { return server != nullptr ? server->log().cluster_id().value_or("") : ""; },
+          .cluster_id = std::move(cluster_id),
           .save_state = [&role](bool stale) { return role.save_state(stale); },
           .restores = restores,
-          .disk = std::bind_front(measure_backup_disk, config.snapshot_dir, config.data_dir + "/raft")};
+          .disk = std::bind_front(measure_backup_disk, config.snapshot_dir, config.data_dir + "/raft"),
+          .log_base = log_base};
 }
 
 }  // namespace discovery::node

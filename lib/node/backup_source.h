@@ -23,7 +23,7 @@ struct BackupDisk {
 /// What scheduled backups need from their agent. Threads: the loop's, except where stated.
 struct BackupSource {
   std::string node_id;
-  /// Empty on a client agent, and while the cluster has no ID.
+  /// Null on a client agent. Returns an empty ID while the cluster has none.
   std::function<std::string()> cluster_id;
   /// As Server::save_state(). kNotLeader: it cannot confirm that its state is current.
   std::function<Async<model::SavedState>(bool stale)> save_state;
@@ -31,6 +31,9 @@ struct BackupSource {
   std::function<Async<std::uint64_t>()> restores;
   /// Nothing for a bucket, or if the system does not tell. Threads: any. Blocks.
   std::function<std::optional<BackupDisk>()> disk;
+  /// The index after which the Raft log begins. A restore moves it beyond all earlier states. 0 without a
+  /// log.
+  std::function<Index()> log_base;
 };
 
 /// `role` outlives the result.

@@ -34,9 +34,10 @@ class BackupStore {
   virtual cloud::Step remove(const std::string& name) = 0;
 
   /// Adds a piece to the new backup `name`. With the `last` one, the backup is stored, read back and
-  /// verified. kConflict: another archive has that name, and stays. After other errors it may be stored.
+  /// verified, which fills `facts`. kConflict: another archive has that name, and stays. After other errors
+  /// it may be stored.
   virtual cloud::Step append(const std::string& name, const std::string& origin, std::string_view piece,
-                             bool last) = 0;
+                             bool last, BackupFacts& facts) = 0;
   /// Removes the unfinished parts of a new backup after any failure, but no stored archive.
   virtual cloud::Step discard() = 0;
   /// Removes what a crash or a failed discard() has left.

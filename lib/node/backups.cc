@@ -69,9 +69,11 @@ Status Backups::load_epoch() {
   if (stored.status().code() == Code::kNotFound) return {};
   const Result<std::uint64_t> epoch = stored.ok() ? base::parse_go_uint(*stored) : stored.status();
   epoch_ = epoch.ok() ? *epoch : unix_now() + 1;
-  if (!epoch.ok())
-    env_.log().write(Level::kWarn, "agent",
-                     "keeping all earlier backups: " + path + ": " + epoch.status().message());
+  if (epoch.ok()) return {};
+  const Status rewritten = env_.files().replace(path, std::to_string(epoch_));
+  env_.log().write(Level::kWarn, "agent",
+                   "keeping all earlier backups: " + path + ": " + epoch.status().message() +
+                       (rewritten.ok() ? "" : "; cannot rewrite it: " + rewritten.message()));
   return {};
 }
 
@@ -94,9 +96,9 @@ void Backups::attempt() {
     if (unconfirmed_ && inventory_->is_listed(name_)) return confirm();
     if (std::exchange(resumed_, true)) return save(/*stale=*/false);
     inventory_->find_intact(unix_now(), [this](const std::optional<BackupName>& intact) {
-      if (intact) return resume_from(*intact);
-      set_last_success(0);
-      save(/*stale=*/false);
+      if (intact && !inventory_->may_precede_restore()) return resume_from(*intact);
+      set_last_success(intact ? intact->unix_seconds : 0);
+      intact ? start_over(/*protect=*/true) : save(/*stale=*/false);
     });
   });
 }
@@ -223,30 +225,38 @@ void Backups::succeed(const BackupName& verified, std::uint64_t unix_seconds) {
   });
 }
 
-void Backups::wait(Duration delay) { watch(env_.clock().monotonic() + delay, /*disk=*/true); }
+void Backups::wait(Duration delay) { watch(env_.clock().monotonic() + delay, /*disk_due=*/{}); }
 
-/// Until the next attempt is `due`, looks out for a restore and, with `disk`, for Raft running out of space.
-void Backups::watch(Duration due, bool disk) {
-  const auto look = [this, due, disk](const Result<std::uint64_t>& restores) {
-    if (restores.ok() && std::exchange(restores_, *restores) != *restores) return start_over();
+/// Until the next attempt is `due`, looks out for a restore and, from `disk_due`, for Raft running out of
+/// space.
+void Backups::watch(Duration due, Duration disk_due) {
+  const auto look = [this, due, disk_due](const Result<std::uint64_t>& restores) {
+    if (restores.ok() && std::exchange(restores_, *restores) != *restores) return on_restore();
     if (env_.clock().monotonic() >= due) return attempt();
-    if (!disk) return watch(due, false);
+    if (env_.clock().monotonic() < disk_due) return watch(due, disk_due);
     inventory_->make_room(0, unix_now(), [this, due](const Status& room) {
-      watch(due, room.ok() && inventory_->shares_raft_disk());
+      const Duration pause = room.ok() ? Duration::zero() : kFirstRetry;
+      watch(due, inventory_->shares_raft_disk() ? env_.clock().monotonic() + pause : due);
     });
   };
   timer_->start(std::clamp(due - env_.clock().monotonic(), Duration::zero(), kWatchInterval),
                 [this, look] { source_.restores().then(lifetime_.guard(look)); });
 }
 
+void Backups::on_restore() {
+  const Duration now = env_.clock().monotonic();
+  const bool protect = now >= next_protection_;
+  if (protect) next_protection_ = now + interval_;
+  start_over(protect);
+}
+
 /// After a restore, no stored backup holds the state, and the newest one may be needed to undo it.
-void Backups::start_over() {
-  inventory_->protect_newest(interval_);
+void Backups::start_over(bool protect) {
   resumed_ = true;
   unconfirmed_ = false;
   previous_name_.reset();
   unsaved_since_ = env_.clock().monotonic();
-  attempt();
+  protect ? inventory_->protect_newest(interval_, [this] { attempt(); }) : attempt();
 }
 
 void Backups::fail(const Status& why) {
@@ -270,10 +280,6 @@ void Backups::set_last_success(std::uint64_t unix_seconds) {
   metrics_.set(last_success_gauge_, static_cast<double>(unix_seconds));
 }
 
-std::uint64_t Backups::unix_now() const {
-  const auto since_epoch =
-      std::chrono::duration_cast<std::chrono::seconds>(env_.clock().wall().time_since_epoch());
-  return static_cast<std::uint64_t>(std::max<std::int64_t>(since_epoch.count(), 0));
-}
+std::uint64_t Backups::unix_now() const { return to_unix_seconds(env_.clock().wall()); }
 
 }  // namespace discovery::node

@@ -386,7 +386,10 @@ def small_disk(_):
     server.kill()
     server = Server("small", snapshot_dir="small/backups", snapshot_interval="1h")
     eventually("the schedule resumes", lambda: server.metric("last_success") > 0, 60)
+    pathlib.Path("small/backups").rename("small/hidden")
     pathlib.Path("small/other").write_bytes(bytes(shutil.disk_usage("small").free - 16 * MIB))
+    time.sleep(3)  # a shortage in which nothing can be deleted
+    pathlib.Path("small/hidden").rename("small/backups")
     eventually("space is also freed between backups", lambda: shutil.disk_usage("small").free > 24 * MIB, 60)
     server.kill()
     run("umount", "small")
@@ -401,6 +404,7 @@ def blocked_directory(_):
     server.kill()
     pathlib.Path("blocked/backup-epoch").write_text("damaged")
     Server("blocked", snapshot_dir="blocker/backups").await_backups()
+    expect("the epoch is rewritten", pathlib.Path("blocked/backup-epoch").read_text().isdigit())
 
 
 def rebuild(_):
@@ -414,6 +418,32 @@ def rebuild(_):
     expect("it has the restored state", b"blue" in gzip.decompress(pathlib.Path(server.saved()[1]).read_bytes()))
     server.cli("snapshot", "restore", "old.snap")
     until("the state before both restores stays", lambda: [os.path.exists(path) for path in server.saved()], [True, False, True])
+    server.cli("snapshot", "restore", "old.snap")
+    server.kill()
+    server = Server("rebuilt", snapshot_dir="backups", snapshot_interval="1h", snapshot_retain=1)
+    until("a backup follows despite a restart", lambda: len(server.saved()), 4)
+    time.sleep(1)
+    expect("the protection outlasts the restart", os.path.exists(server.saved()[0]))
+
+
+def client_agent(_):
+    def back_up(server):
+        server.put(f"/v1/agent/join/127.0.0.1:{client.get('/v1/agent/self')['Member']['Port']}")
+        wanted = client.log.read_text().count("saved a snapshot") + 4
+        eventually("backups", lambda: server.change() and client.log.read_text().count("saved a snapshot") >= wanted, 90, 0.2)
+        server.kill()
+
+    def start_client():
+        return Agent(["-node=c", "-data-dir=c", '-hcl=snapshot_dir="b" snapshot_interval="1s" snapshot_retain=2'],
+                     pathlib.Path("c.log"), serf_lan=8301)
+
+    client = start_client()
+    back_up(Server("lost"))
+    until("its backups expire", lambda: len(os.listdir("b")), 2)
+    client.kill()
+    client = start_client()
+    back_up(Server("new", node="n2"))
+    until("those of the lost cluster stay", lambda: len(os.listdir("b")), 4)
 
 
 def refusals(bucket):
@@ -470,7 +500,7 @@ def transports(bucket):
 def main():
     cases = {case.__name__: case for case in (settings, directory, retention, restart_and_restore, multipart, faulty_storage,
                                               unknown_outcomes, answers_to_writes, shared_target, small_disk,
-                                              blocked_directory, rebuild, refusals, transports)}
+                                              blocked_directory, rebuild, client_agent, refusals, transports)}
     enter_own_namespaces()
     os.environ["MOTO_S3_DEFAULT_MAX_KEYS"] = "5"  # so that listings have pages
     with workspace() as folder:

@@ -51,10 +51,10 @@ struct BackupSite {
       if (left) left->free_bytes -= std::min(left->free_bytes, names().size() * backup_of("", "id").size());
       return left;
     };
-    auto backups =
-        std::make_unique<Backups>(machine, registry, config,
-                                  BackupSource{node_id, [cluster_id] { return cluster_id; }, save,
-                                               [this]() -> Async<std::uint64_t> { return restores; }, disk});
+    auto backups = std::make_unique<Backups>(
+        machine, registry, config,
+        BackupSource{node_id, [cluster_id] { return cluster_id; }, save,
+                     [this]() -> Async<std::uint64_t> { return restores; }, disk, [] { return Index{0}; }});
     REQUIRE(backups->load_epoch().ok());
     REQUIRE(backups->start().ok());
     return backups;
@@ -285,6 +285,12 @@ TEST_CASE("old backups give way to Raft and to new backups", "[node][backups]") 
     disk.free_bytes = 0;
     kept = 5;
   }
+  SECTION("also after a shortage that they could not end") {
+    disk.free_bytes = 0;
+    site.world.run_for(3s);
+    disk.free_bytes = reserve;
+    site.world.run_for(Backups::kFirstRetry);
+  }
   SECTION("unless all are to be kept") {
     site.config.snapshot_retain = 0;
     backups = site.start("a");
@@ -318,6 +324,29 @@ TEST_CASE("a restored state is saved at once, and is overdue if that fails", "[n
   ++site.restores;
   site.world.run_for(1min);
   CHECK_FALSE(backups->health().ok());
+}
+
+TEST_CASE("a restart loses neither the backup after a restore nor the one before it", "[node][backups]") {
+  Fleet fleet(5, 1, [](agent::Config& config) {
+    config.snapshot_dir = "/backups";
+    config.snapshot_retain = 1;
+  });
+  const auto after_restart = [&] {
+    fleet.crash(0);
+    fleet.restart(0);
+    fleet.world.run_for(10s);
+    return *fleet.machine(0).files().list("/backups");
+  };
+  const std::vector<std::string> first = after_restart();
+  CHECK(after_restart() == first);
+  model::AgentControl& control = fleet.agent(0).control();
+  REQUIRE(fleet.wait_for(control.restore_state({fleet.wait_for(control.save_state({}, false))->archive}, {}))
+              .ok());
+  const std::vector<std::string> both = after_restart();
+  CHECK(both.size() == 2);
+  CHECK(after_restart() == both);
+  fleet.world.run_for(61min);
+  CHECK(after_restart().size() == 1);
 }
 
 TEST_CASE("every server takes scheduled backups under default deny", "[node][backups]") {
