@@ -175,5 +175,22 @@ TEST_CASE("a snapshot with multi-port services is restored only if all servers c
   CHECK(fleet.eventually([&] { return restore().ok(); }));
 }
 
+TEST_CASE("rebuilt servers take over their names right after a restore", "[node][snapshots]") {
+  Fleet lost(21), fleet(22);
+  for (Fleet* each : {&lost, &fleet}) {
+    each->await_leader();
+    each->world.run_for(5s);
+  }
+  REQUIRE(lost.agent(0).facts().node_id != fleet.agent(0).facts().node_id);
+  const std::string archive = lost.wait_for(lost.agent(0).control().save_state({}, false))->archive;
+  REQUIRE(fleet.wait_for(fleet.agent(0).control().restore_state({archive}, {})).ok());
+  fleet.world.run_for(30s);
+  for (std::size_t at = 0; at < fleet.size(); ++at) {
+    for (const env::SimLogLine& line : fleet.machine(at).log_lines())
+      CHECK_THAT(line.message,
+                 !Catch::Contains("failed to update member") && !Catch::Contains("is reserved"));
+  }
+}
+
 }  // namespace
 }  // namespace discovery::node

@@ -269,6 +269,9 @@ void Membership::look_soon(Duration pause) {
 }
 
 void Membership::look() {
+  // The leader's duties restart before a restore has ended, and the log refuses writes until then.
+  constexpr Duration kRestorePoll = std::chrono::milliseconds(20);
+  if (parts_.log.node().replacing()) return look_soon(kRestorePoll);
   const state::Snapshot state = state_.snapshot();
   const auto& members = parts_.neighbours.members();
   std::vector<std::pair<std::string, model::Command>> commands;
