@@ -25,6 +25,7 @@
 #include "lib/agent/cloud/entry.h"
 #include "lib/agent/config/files.h"
 #include "lib/agent/config/load.h"
+#include "lib/agent/config/pending_change.h"
 #include "lib/foundation/env/log_tap.h"
 #include "lib/foundation/env/loops.h"
 #include "lib/node/agent_stack.h"
@@ -205,12 +206,8 @@ class AgentProcess {
     if (const Result<Level> level = env::parse_level(loaded->config.log_level); !level.ok())
       return level.status();
     for (const std::string& warning : loaded->warnings) log_->write(Level::kWarn, "agent", warning);
-    for (const std::string_view key : config::waiting_for_restart(running_, loaded->config)) {
-      const char* const effect = key.starts_with("connect.ca_")
-                                     ? " applies only to a new cluster; use `connect ca set-config`"
-                                     : " takes effect after a restart";
-      log_->write(Level::kWarn, "agent", std::string(key) + effect);
-    }
+    for (const std::string_view key : config::waiting_for_restart(running_, loaded->config))
+      log_->write(Level::kWarn, "agent", config::describe_pending_change(key));
     return config::reloaded(running_, loaded->config);
   }
 

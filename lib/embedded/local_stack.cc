@@ -4,6 +4,7 @@
 
 #include "lib/agent/config/explain.h"
 #include "lib/agent/config/load.h"
+#include "lib/agent/config/pending_change.h"
 #include "lib/agent/local/local_agent.h"
 #include "lib/agent/remote/options.h"
 #include "lib/api/option_checks.h"
@@ -113,7 +114,7 @@ Result<agent::Config> LocalStack::reread_config() {
   const Result<agent::Config> fresh = make_config(options_, env_.log());
   if (!fresh.ok()) return fresh.status();
   for (const std::string_view key : config::waiting_for_restart(agent_->config(), *fresh))
-    env_.log().write(Level::kWarn, "agent", std::string(key) + " takes effect after a restart");
+    env_.log().write(Level::kWarn, "agent", config::describe_pending_change(key));
   agent::Config merged = config::reloaded(agent_->config(), *fresh);
   merged.acl.tokens.program = fresh->acl.tokens.program;
   return merged;
