@@ -336,10 +336,14 @@ def mistakes():
         west.stop()
         expect("intermediate", vault.certificate("leaves"), signer)
     with step("a root that was replaced in Vault becomes active without cross-signing"):
+        agent.cli("snapshot", "save", str(Run.folder / "before.snap"))
         vault.write("root/root/replace", default=vault.write("root/root/rotate/internal", common_name="new")["issuer_id"])
         switch(agent, "vault", vault.settings())
         root = active_root(agent)
         expect("root", (root["RootCert"].strip(), len(root["IntermediateCerts"])), (vault.certificate("root"), 1))
+    with step("it returns after a restore of the earlier state"):
+        agent.cli("snapshot", "restore", str(Run.folder / "before.snap"))
+        until("a leaf", lambda: signs(agent, root["RootCert"]), within=START)
     with step("a reissued root is cross-signed, and a former path with another key stays mounted"):
         again = vault.write("company/issuers/generate/root/existing", common_name="company", key_ref=company["key_id"],
                             ttl="80000h")
@@ -457,6 +461,7 @@ def repairs():
         agent.stop()
         agent.start()
         until("an error", lambda: "no longer holds the root" in agent.log.read_text(), within=START)
+        switch(agent, "vault", vault.settings())  # with a new token
         expect("a leaf", signs(agent, root["RootCert"]), True)
         expect("mounted", "root/" in vault.read("sys/mounts"), False)
         switch(agent, "vault", vault.settings("elsewhere"))

@@ -130,6 +130,16 @@ model::CaConfig CertificateAuthority::config() const {
   return stored && stored->config.index.modify != 0 ? stored->config : initial_config(options_);
 }
 
+Status CertificateAuthority::health() const {
+  if (!options_.enabled || vault_.in_use()) return vault_.health();
+  if (const std::string provider = config().provider; provider != model::kBuiltInProvider)
+    return refuse_provider(provider);
+  const model::AuthorityPtr stored = state::find_authority(state_.snapshot());
+  const model::CaRoot* const root = stored ? stored->active_root() : nullptr;
+  if (root == nullptr) return first_root_failure_;
+  return issuer_root_ == root->id + root->signing_key_id ? issuer_failure_ : Status();
+}
+
 CertificateAuthority::~CertificateAuthority() {
   root_workers_.reset();
   leaf_workers_.reset();
@@ -152,7 +162,7 @@ void CertificateAuthority::await_primary(Duration left) {
   if (left <= Duration::zero())
     return finish(internal("CA is uninitialized: no intermediate certificate from the primary datacenter " +
                            options_.primary + " yet" +
-                           (vault_.failure().ok() ? "" : ": " + vault_.failure().message())));
+                           (vault_.health().ok() ? "" : ": " + vault_.health().message())));
   no_thread_->start(kPoll, [this, left] { await_primary(left - kPoll); });
 }
 
@@ -207,6 +217,7 @@ void CertificateAuthority::install_first(const Result<MadeRoot>& made, model::Ca
 }
 
 void CertificateAuthority::finish(const Status& status) {
+  first_root_failure_ = status;
   for (Done& done : std::exchange(waiting_, {})) done(status);
 }
 
@@ -314,9 +325,14 @@ void CertificateAuthority::sign(const JobPtr& job) {
     if (!leaf_workers_) leaf_workers_ = env_.make_workers(kMaxSigning);
     const Status begun = leaf_workers_->run(
         [signed_leaf, held, for_ca] { *signed_leaf = for_ca ? sign_intermediate(*held) : sign_leaf(*held); },
-        [this, job, signed_leaf, held] {
-          issuer_ = held->issuer;
-          issuer_root_ = held->root.id + held->root.signing_key_id;
+        [this, job, signed_leaf, held, for_ca] {
+          if (!for_ca) {
+            issuer_ = held->issuer;
+            issuer_root_ = held->root.id + held->root.signing_key_id;
+            // The issuer is checked and loaded before the request is read.
+            const bool unusable = !issuer_ || signed_leaf->status().code() == Code::kFailedPrecondition;
+            issuer_failure_ = unusable ? signed_leaf->status() : Status();
+          }
           if (!signed_leaf->ok()) return job->end(signed_leaf->status());
           deliver(job, **signed_leaf);
         });
@@ -384,6 +400,7 @@ void CertificateAuthority::consider(const JobPtr& job) {
 
   const std::vector<model::CaKey> keys = state::ca_keys(snapshot);
   const std::string id = rules->key_id();
+  first_root_failure_ = {};
   const auto kept = std::find_if(keys.begin(), keys.end(), [&](const auto& key) { return key.id == id; });
   if (vault_.in_use() && !options_.primary.empty() && has_root(snapshot))
     return leave_vault_as_secondary(job, *rules);

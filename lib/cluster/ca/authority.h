@@ -72,6 +72,10 @@ class CertificateAuthority {
   /// all else that is wrong.
   Async<model::Outcome> carry_out(Change change);
 
+  /// Why it cannot initialize or sign, or will not for long. A caller's mistake does not count. Does not
+  /// block.
+  Status health() const;
+
   /// The stored configuration, or else the initial one.
   model::CaConfig config() const;
   VaultAuthority& vault() noexcept { return vault_; }
@@ -122,6 +126,8 @@ class CertificateAuthority {
   base::RateLimiter signing_rate_{0, 1};        ///< the rate comes from the configuration
   tls::LoadedIssuerPtr issuer_;                 ///< the root that has signed last, with its key
   std::string issuer_root_;                     ///< its id and that of the signing key
+  Status issuer_failure_;                       ///< why that root could not sign
+  Status first_root_failure_;                   ///< with the present configuration
   const std::shared_ptr<UnderWay> signing_ = std::make_shared<UnderWay>(0);
   const std::shared_ptr<UnderWay> reconfiguring_ = std::make_shared<UnderWay>(0);  ///< at most one
   std::unique_ptr<env::Workers> root_workers_, leaf_workers_;  ///< null until they are needed

@@ -29,6 +29,8 @@ constexpr base::Backoff kSyncBackoff{std::chrono::seconds(1), std::chrono::secon
 constexpr Duration kRepairDelay = std::chrono::seconds(3);
 /// The longest time between two syncs.
 constexpr Duration kSyncInterval = std::chrono::hours(1);
+/// How often the token is looked up between syncs.
+constexpr Duration kProbeInterval = std::chrono::seconds(30);
 /// After a new intermediate has failed its trial. Vault stores each one that the root signs.
 constexpr Duration kRejectionPause = std::chrono::minutes(5);
 
@@ -80,6 +82,7 @@ struct VaultAuthority::Plan {
   CertificateFacts signer{};    ///< of `intermediate`
   bool root_path_kept = false;  ///< a new root was then put there in Vault, and the former one cannot sign it
   std::string cross_signer{};
+  Status root_loss{};  ///< the root path is lost, so only the present intermediate can sign
 
   bool keeps_root() const { return before.active_root() != nullptr && before.active_root()->id == root.id; }
   /// A root that has vanished from its path cannot cross-sign its successor.
@@ -95,11 +98,24 @@ VaultAuthority::VaultAuthority(Parts parts)
     : parts_(std::move(parts)),
       sync_timer_(parts_.env.make_timer()),
       sweep_timer_(parts_.env.make_timer()),
+      probe_timer_(parts_.env.make_timer()),
       workers_(parts_.env.make_workers(kMaxVaultChecks)) {
   if (in_use()) sync_in({});
 }
 
 VaultAuthority::~VaultAuthority() = default;
+
+Status VaultAuthority::health() const {
+  if (!in_use()) return {};
+  if (!failure_.ok()) return failure_;
+  const model::CaConfig config = parts_.config();
+  for (const Client& client : clients_) {
+    const Status& renewal = client.pki.client().renewal_failure();
+    if (client.config == config.config && !renewal.ok())
+      return {renewal.code(), "cannot renew the token: " + renewal.message()};
+  }
+  return {};
+}
 
 Result<VaultPki*> VaultAuthority::pki_for(const model::CaConfig& config) {
   for (Client& client : clients_) {
@@ -164,6 +180,17 @@ void VaultAuthority::start_sync() {
   establish(parts_.config(), false).then([this](const Result<Unit>& result) { end_sync(result.status()); });
 }
 
+/// A failure only starts a sync, which decides whether the CA works. The next success resumes the probes.
+void VaultAuthority::probe_later() {
+  probe_timer_->start(kProbeInterval, [this] {
+    if (!in_use()) return;
+    const Result<VaultPki*> pki = pki_for(parts_.config());
+    if (!pki.ok()) return;
+    (*pki)->client().probe().then(
+        [this](const Result<VaultReply>& reply) { reply.ok() ? probe_later() : sync_in({}); });
+  });
+}
+
 void VaultAuthority::end_sync(const Status& status) {
   syncing_ = false;
   synced_at_ = parts_.env.clock().monotonic();
@@ -212,33 +239,36 @@ Async<Unit> VaultAuthority::choose_root(const PlanPtr& plan) {
   const VaultPki::Subject names = subject(plan->config.cluster_id, true);
   Async<std::string> found =
       and_then<std::string>(plan->pki.root_chain(), [plan, names](std::string chain) -> Async<std::string> {
-        if (!chain.empty()) return chain;
-        if (plan->may_generate_root()) return plan->pki.generate_root(names);
-        return vault_failure(
-            "RootPKIPath " + base::go_quote(plan->pki.config().root.path) +
-            " no longer holds the root, so the intermediate cannot be renewed; restore it, or run `connect "
-            "ca set-config` "
-            "with its new path, or with -force-without-cross-signing to generate another root");
+        if (chain.empty() && plan->may_generate_root()) return plan->pki.generate_root(names);
+        return chain;
       });
+  return and_then<Unit>(std::move(found), [this, plan, names](const std::string& chain) -> Async<Unit> {
+    if (!chain.empty() || plan->may_generate_root()) return take_root(plan, chain, names.common_name);
+    plan->root_loss = vault_failure(
+        "RootPKIPath " + base::go_quote(plan->pki.config().root.path) +
+        " no longer holds the root, so the intermediate cannot be renewed; restore it, or run `connect ca "
+        "set-config` with its new path, or with -force-without-cross-signing to generate another root");
+    // Other settings, such as the token, can still change.
+    if (!plan->requested || plan->config.config == plan->before.config.config) return plan->root_loss;
+    plan->root = *plan->before.active_root();
+    return Unit();
+  });
+}
+
+Async<Unit> VaultAuthority::take_root(const PlanPtr& plan, const std::string& chain,
+                                      const std::string& common_name) {
   Async<model::CaRoot> described =
-      and_then<model::CaRoot>(std::move(found), [this, plan](const std::string& chain) {
-        return env::computed_by<model::CaRoot>(*workers_, [chain, id = plan->config.cluster_id] {
-          Result<model::CaRoot> root = describe_root(chain, id);
-          return root.ok() ? root
-                           : vault_failure("RootPKIPath has no usable root: " + root.status().message());
-        });
+      env::computed_by<model::CaRoot>(*workers_, [chain, id = plan->config.cluster_id] {
+        Result<model::CaRoot> root = describe_root(chain, id);
+        return root.ok() ? root : vault_failure("RootPKIPath has no usable root: " + root.status().message());
       });
-  return and_then<Unit>(std::move(described), [this, plan, names](model::CaRoot root) -> Async<Unit> {
+  return and_then<Unit>(std::move(described), [this, plan, common_name](model::CaRoot root) -> Async<Unit> {
     plan->root = std::move(root);
     plan->root.name = "Vault CA Primary Cert";
     const model::CaRoot* const active = plan->before.active_root();
-    if (active != nullptr && !plan->keeps_root() && !plan->requested)
-      return vault_failure(
-          "RootPKIPath " + base::go_quote(plan->pki.config().root.path) +
-          " holds another root, so the intermediate cannot be renewed; restore the active root, or run "
-          "`connect ca set-config` to activate the new one");
+    if (active != nullptr && !plan->keeps_root() && !plan->requested) return check_root_was_requested(plan);
     if (plan->keeps_root()) plan->root.intermediate_certs = active->intermediate_certs;
-    warn_of_short_root(parts_.env, plan->root, names.common_name, plan->pki.config().rules.root_ttl);
+    warn_of_short_root(parts_.env, plan->root, common_name, plan->pki.config().rules.root_ttl);
     if (!plan->requested) return Unit();
     if (const Status status = check_outlives_leaf("the root", plan->root.not_after, parts_.env.clock().wall(),
                                                   plan->leaf_ttl());
@@ -256,6 +286,25 @@ Async<Unit> VaultAuthority::choose_root(const PlanPtr& plan) {
       plan->root.intermediate_certs = {std::move(certificate)};
       return Unit();
     });
+  });
+}
+
+/// Only a request moves this cluster's intermediate under another root. If Vault shows that and the state
+/// does not, a restore has undone the request or its leader was lost, and the recorded root has no signer
+/// left.
+Async<Unit> VaultAuthority::check_root_was_requested(const PlanPtr& plan) {
+  return and_then<Unit>(plan->pki.prepare_intermediate(), [this, plan](const std::string& pem) {
+    const auto check = [pem, found = plan->root.root_cert, recorded = plan->before.active_root()->root_cert,
+                        uri = plan->uri(), path = plan->pki.config().root.path]() -> Result<Unit> {
+      const Result<CertificateFacts> root = tls::inspect_certificate(found);
+      const bool is_issuer = root.ok() && !root->key_id.empty() && check_signer(pem, found, uri).ok();
+      if (is_issuer && !check_signer(pem, recorded, uri).ok()) return Unit();
+      return vault_failure(
+          "RootPKIPath " + base::go_quote(path) +
+          " holds another root, so the intermediate cannot be renewed; restore the active root, or run "
+          "`connect ca set-config` to activate the new one");
+    };
+    return env::computed_by<Unit>(*workers_, check);
   });
 }
 
@@ -291,8 +340,10 @@ Async<Unit> VaultAuthority::choose_intermediate(const PlanPtr& plan) {
 
 bool VaultAuthority::wants_renewal(const Plan& plan) const {
   Clock& clock = parts_.env.clock();
-  if (plan.requested && (!check_lifetime(plan.root, plan.signer, clock.wall(), plan.leaf_ttl()).ok() ||
-                         !asks_for_key(plan.pki.config().rules, plan.signer.key_type, plan.signer.key_bits)))
+  if (plan.requested && !asks_for_key(plan.pki.config().rules, plan.signer.key_type, plan.signer.key_bits))
+    return true;
+  if (!plan.root_loss.ok()) return false;
+  if (plan.requested && !check_lifetime(plan.root, plan.signer, clock.wall(), plan.leaf_ttl()).ok())
     return true;
   const bool fresh = renewed_at_ && clock.monotonic() < *renewed_at_ + kRenewalPace;
   return !fresh && clock.wall() >= renewal_time(plan.root, plan.signer, plan.leaf_ttl());
@@ -328,6 +379,7 @@ Async<VaultAuthority::Verdict> VaultAuthority::try_intermediate(const PlanPtr& p
 }
 
 Async<Unit> VaultAuthority::renew_intermediate(const PlanPtr& plan) {
+  if (!plan->root_loss.ok()) return plan->root_loss;
   if (!plan->requested && !rejection_.ok() && parts_.env.clock().monotonic() < rejected_at_ + kRejectionPause)
     return rejection_;
   const VaultPki::Subject names = subject(plan->config.cluster_id, !parts_.sign_in_primary);
@@ -412,6 +464,7 @@ Async<Unit> VaultAuthority::commit(const PlanPtr& plan) {
                                    expiry + "; leaf certificates cannot outlive it");
         }
         rejection_ = {};
+        probe_later();
         sync_in(std::clamp<Duration>(renewal_time(plan->root, plan->signer, plan->leaf_ttl()) - now,
                                      kRenewalPace, kSyncInterval));
         return Unit();

@@ -15,10 +15,10 @@
 namespace discovery::mesh {
 
 /// The leader's duties while Vault holds the CA's keys. A *sync* checks that Vault has the active root,
-/// replaces the intermediate if it is due or cannot sign a trial leaf, and records it in the state. Only
-/// configure() changes an active root of the primary. Every step can be repeated, so the next leader
-/// completes what this one began. A sync runs at the start, every hour, when renewal is due, and when signing
-/// fails.
+/// replaces the intermediate if it is due or cannot sign a trial leaf, and records it in the state. The
+/// primary activates only a root that configure() was asked for. Every step can be repeated, so the next
+/// leader completes what this one began. A sync runs at the start, every hour, when renewal is due, and when
+/// signing or the periodic probe of the token fails.
 ///
 /// Errors are kInternal and name Vault, except those about a request and those of the log. Destroying it
 /// drops pending callbacks. Threads: the loop's.
@@ -42,8 +42,8 @@ class VaultAuthority {
   VaultAuthority& operator=(const VaultAuthority&) = delete;
 
   bool in_use() const { return parts_.config().provider == model::kVaultProvider; }
-  /// Why the latest sync failed, if it did.
-  const Status& failure() const noexcept { return failure_; }
+  /// Why the latest sync failed, or else why the token cannot be renewed.
+  Status health() const;
 
   /// Completes with the result of the next sync.
   Async<Unit> sync();
@@ -85,10 +85,13 @@ class VaultAuthority {
 
   void sync_in(Duration delay);
   void start_sync();
+  void probe_later();
   void end_sync(const Status& status);
 
   Async<Unit> establish(model::CaConfig config, bool requested);
   Async<Unit> choose_root(const PlanPtr& plan);
+  Async<Unit> take_root(const PlanPtr& plan, const std::string& chain, const std::string& common_name);
+  Async<Unit> check_root_was_requested(const PlanPtr& plan);
   Async<Unit> choose_intermediate(const PlanPtr& plan);
   bool wants_renewal(const Plan& plan) const;
   Async<Verdict> try_intermediate(const PlanPtr& plan);
@@ -110,7 +113,7 @@ class VaultAuthority {
   Duration rejected_at_{};  ///< monotonic
   std::vector<Async<Unit>::Callback> await_next_, await_running_;
   UniqueFunction<void()> when_idle_;
-  const std::unique_ptr<env::Timer> sync_timer_, sweep_timer_;
+  const std::unique_ptr<env::Timer> sync_timer_, sweep_timer_, probe_timer_;
   const std::unique_ptr<env::Workers> workers_;
 };
 

@@ -234,7 +234,7 @@ void VaultClient::load_tls() {
 void VaultClient::check_token() {
   if (ready_) return authenticated({});
   if (token_.empty()) return log_in();
-  const VaultRequest lookup{"GET", "auth/token/lookup-self", config_.vault_namespace};
+  const VaultRequest lookup = token_lookup();
   exchange(lookup, true, [this, lookup](Result<VaultReply> reply) {
     if (config_.login && reply.ok() && reply->status == kForbidden) return log_in();
     reply = judge(lookup, std::move(reply));
@@ -306,14 +306,17 @@ void VaultClient::authenticated(const Status& status) {
   for (Next& next : std::exchange(waiting_, {})) next(status);
 }
 
-/// A lease that is shorter than the first one has reached the token's maximum TTL.
+/// A lease that is shorter than an earlier one has reached the token's maximum TTL.
 void VaultClient::plan_renewal(Duration ttl, bool renewable) {
   renewable_ = renewable;
+  renewal_failure_ = {};
+  const bool at_maximum = !config_.login && ttl < std::exchange(full_ttl_, ttl);
+  if (at_maximum) renewal_failure_ = error("the token has reached its maximum TTL");
+  if (!config_.login && !renewable && ttl > Duration::zero())
+    renewal_failure_ = error("the token is not renewable");
   if (config_.login) {
     wants_login_ = !renewable || ttl <= full_ttl_ / 2;
-  } else if (ttl >= full_ttl_) {
-    full_ttl_ = ttl;
-  } else if (!std::exchange(wants_login_, true)) {
+  } else if (at_maximum && !std::exchange(wants_login_, true)) {
     env_.log().write(Level::kWarn, "connect.ca",
                      "the Vault token has reached its maximum TTL and expires in " +
                          base::format_go_duration(ttl) +
@@ -344,14 +347,13 @@ void VaultClient::renew() {
         if (config_.login) wants_login_ = refused;
         return renewal_failed(reply.status());
       }
-      last_warning_.clear();
       plan_renewal(lease_in(*reply, "auth", "lease_duration"), is_renewable(*reply, "auth"));
     });
   });
 }
 
 void VaultClient::renewal_failed(const Status& why) {
-  if (std::exchange(last_warning_, why.message()) != why.message())
+  if (std::exchange(renewal_failure_, why).message() != why.message())
     env_.log().write(Level::kWarn, "connect.ca", "failed to renew the Vault token: " + why.message());
   renewal_->start(kTokenRetry, [this] { renew(); });
 }

@@ -59,6 +59,10 @@ class VaultClient {
   const model::VaultConfig& config() const noexcept { return config_; }
   /// Whether no caller waits for it.
   bool idle() const noexcept { return pending_ == 0; }
+  /// Why the token will expire, if it cannot be renewed or replaced.
+  const Status& renewal_failure() const noexcept { return renewal_failure_; }
+  /// Fails unless Vault answers and accepts the token.
+  Async<VaultReply> probe() { return send(token_lookup()); }
   /// An error about this Vault, with credentials removed from `what`.
   Status error(std::string what) const;
 
@@ -70,6 +74,7 @@ class VaultClient {
   void attempt(const std::shared_ptr<const VaultRequest>& request, bool may_retry, Done done);
   void authenticate(Next next);
   void load_tls();
+  VaultRequest token_lookup() const { return {"GET", "auth/token/lookup-self", config_.vault_namespace}; }
   void check_token();
   void log_in();
   void accept_login(const VaultReply& reply);
@@ -95,9 +100,9 @@ class VaultClient {
   bool reload_tls_ = true;
   bool renewable_ = false;
   bool wants_login_ = false;  ///< the token cannot be extended any further
-  Duration full_ttl_{};       ///< of the token at its login
+  Duration full_ttl_{};       ///< of the token at its login; without logins, at its last renewal
   Status hanging_;            ///< the timeout of the latest request, if it had one
-  std::string last_warning_;
+  Status renewal_failure_;
   std::size_t pending_ = 0;
   std::vector<Next> waiting_;      ///< for authentication
   std::list<Exchange> exchanges_;  ///< oldest first

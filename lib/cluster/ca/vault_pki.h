@@ -31,6 +31,7 @@ class VaultPki {
       : client_(env, std::move(config), std::move(proxies)) {}
 
   const VaultClient& client() const noexcept { return client_; }
+  VaultClient& client() noexcept { return client_; }
   const model::VaultConfig& config() const noexcept { return client_.config(); }
 
   /// Mounts the intermediate path if it is absent and writes its role for leaves. Returns the certificate
