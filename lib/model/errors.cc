@@ -57,6 +57,7 @@ constexpr KnownClause kKnownClauses[] = {
     {"ServiceID \"", Code::kInternal, Reason::kUnknownService},
     {"No service registered with ID", Code::kInternal, Reason::kUnknownService},
     {"unknown service", Code::kInternal, Reason::kNoSuchMethod},
+    {"the state is full", Code::kResourceExhausted},
     {"the change is too large", Code::kResourceExhausted, Reason::kTooLarge},
 };
 

@@ -207,6 +207,8 @@ class Node {
   const NodeStats& stats() const noexcept { return stats_; }
   bool leads() const noexcept { return leads_; }
   Index applied() const noexcept { return applied_; }
+  /// The uncompressed size of the last snapshot and of the entries that were applied since.
+  std::uint64_t replay_bytes() const noexcept { return state_bytes_ + bytes_since_snapshot_; }
   /// Whether nobody waits for a command or a change of members.
   bool idle() const noexcept { return waiting_.empty() && !replacement_; }
   /// Whether a restore that was requested here is in progress.
