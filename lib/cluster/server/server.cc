@@ -251,7 +251,7 @@ void Server::lead(bool leads) {
       Leader::Options{options_.config_entries, own_entry(options_), options_.ca_cluster_id,
                       options_.ca_config, options_.acl, log_->last_index(), cluster, options_.autopilot,
                       primary, options_.connect_enabled, options_.data_dir, peering_context(), options_.wan,
-                      options_.metrics, options_.ca_provider, options_.proxies},
+                      options_.metrics, options_.ca_provider, options_.proxies, options_.raft_log},
       [this](model::Command command) { return apply_here(std::move(command), {}); });
   leader_->begin();
   if (options_.raft_log == nullptr) set_lease(Duration::max());
@@ -335,6 +335,7 @@ Async<model::Outcome> Server::append(const model::Command& command, const Call& 
     return Status(Code::kResourceExhausted, "not enough memory for such a large change");
   }
   if (Status status = check_readable(command, entry); !status.ok()) return status;
+  if (Status status = leader_->state_limit().admit(command, entry.size()); !status.ok()) return status;
   leader_->clock().stamp(command);
   const Duration began = env_.clock().monotonic();
   Async<model::Outcome> proposal = log_->propose(std::move(entry), call.timeout);

@@ -74,8 +74,10 @@ class MockVault final : public http1::Handler {
   }
 
   http1::Response lease(const std::string& token) {
-    tokens[token] = token_seconds == 0 ? Duration::max()
-                                       : machine_.clock().monotonic() + std::chrono::seconds(token_seconds);
+    const Duration expiry = token_seconds == 0
+                                ? Duration::max()
+                                : machine_.clock().monotonic() + std::chrono::seconds(token_seconds);
+    tokens[token] = seen.back().line.ends_with("lookup-self") ? std::min(tokens[token], expiry) : expiry;
     const std::string ttl = std::to_string(token_seconds), renews = renewable ? "true" : "false";
     return http1::text_response(200, R"({"auth":{"client_token":)" + quoted(token) + R"(,"lease_duration":)" +
                                          ttl + R"(,"renewable":)" + renews + R"(},"data":{"ttl":)" + ttl +

@@ -68,6 +68,7 @@ struct VaultWorld : World {
   }
 
   model::CaRoot root() const { return *server->authority()->active_root(); }
+  std::string health() const { return server->leader()->ca_health().message(); }
   std::string logged() const {
     std::string text;
     for (const env::SimLogLine& line : machine.log_lines()) text += line.message + "\n";
@@ -287,6 +288,74 @@ TEST_CASE_METHOD(VaultWorld, "Vault's root changes only on request", "[vault]") 
   CHECK(root().signing_key_id == before.signing_key_id);
   CHECK(configure(vault_settings(), "vault", true) == kNoError);
   CHECK(root().id != before.id);
+}
+
+TEST_CASE_METHOD(VaultWorld, "a requested root returns after the state has lost it", "[vault]") {
+  REQUIRE(configure(vault_settings()) == kNoError);
+  std::optional<Result<model::SavedState>> saved;
+  server->save_state({}).then([&](Result<model::SavedState> result) { saved = std::move(result); });
+  simulation.run_for(5s);
+  const std::string former = root().id;
+  vault.engines["root"].issuer = new_root();
+  REQUIRE(configure(vault_settings()) == kNoError);
+  const std::string requested = root().id;
+  const bool replaced_again = GENERATE(false, true);
+  if (replaced_again) vault.engines["root"].issuer = new_root();
+  server->restore_state({saved.value()->archive}, {}).then([](const auto& restored) {
+    CHECK(restored.ok());
+  });
+  simulation.run_for(5s);
+  CHECK(root().id == (replaced_again ? former : requested));
+  CHECK(sign().empty() != replaced_again);
+}
+
+TEST_CASE_METHOD(VaultWorld, "the token can be replaced while the root path is lost", "[vault]") {
+  REQUIRE(configure(vault_settings()) == kNoError);
+  const model::CaRoot before = root();
+  vault.engines.erase("root");
+  vault.tokens = {{"NEXT", Duration::max()}};
+  CHECK_THAT(configure(vault_settings(R"("Token":"WRONG")")), Contains("status 403"));
+  CHECK_THAT(configure(vault_settings(R"("Token":"NEXT","PrivateKeyBits":384)")),
+             Contains("no longer holds"));
+  REQUIRE(configure(vault_settings(R"("Token":"NEXT")")) == kNoError);
+  simulation.run_for(5s);
+  CHECK(sign() == kNoError);
+  CHECK(root().intermediate_certs == before.intermediate_certs);
+  CHECK_THAT(health(), Contains("no longer holds"));
+}
+
+TEST_CASE_METHOD(VaultWorld, "the CA's health shows a fault in Vault while no leaf is requested", "[vault]") {
+  vault.token_seconds = 600;
+  REQUIRE(configure(vault_settings()) == kNoError);
+  simulation.run_for(250s);
+  CHECK(health() == kNoError);
+  const std::string refused = GENERATE("", "renew-self");
+  vault.intercept = [&](const MockVault::Seen& seen) {
+    return http1::Response{seen.line.ends_with(refused) ? 403 : 0};
+  };
+  simulation.run_for(refused.empty() ? 35s : 60s);
+  CHECK_THAT(health(), Contains("status 403"));
+  vault.intercept = nullptr;
+  simulation.run_for(20s);
+  CHECK(health() == kNoError);
+}
+
+TEST_CASE_METHOD(VaultWorld, "a bad request does not affect the CA's health", "[vault]") {
+  if (GENERATE(false, true)) REQUIRE(configure(vault_settings()) == kNoError);
+  CHECK(judge(request_leaf("dc9")) != kNoError);
+  CHECK(judge(begin({.verb = AuthorityVerb::kSign, .request = "nonsense"})) != kNoError);
+  CHECK(health() == kNoError);
+}
+
+TEST_CASE_METHOD(VaultWorld, "the CA's health shows a built-in root that cannot sign, until it is replaced",
+                 "[vault]") {
+  model::CaKey key = state::ca_keys(server->leader()->snapshot()).at(0);
+  key.private_key = *tls::make_private_key("ec", 256);
+  REQUIRE(await(begin({.verb = AuthorityVerb::kSetKey, .key = key})).ok());
+  CHECK(sign() != kNoError);
+  CHECK_THAT(health(), Contains("does not match"));
+  REQUIRE(configure(R"({"PrivateKeyType":"ec","PrivateKeyBits":384})", "consul", true) == kNoError);
+  CHECK(health() == kNoError);
 }
 
 TEST_CASE_METHOD(VaultWorld, "a Vault that signs no leaf is refused, and gets few intermediates", "[vault]") {

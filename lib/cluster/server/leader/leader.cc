@@ -9,6 +9,7 @@
 #include "lib/cluster/state/sessions.h"
 #include "lib/foundation/base/and_then.h"
 #include "lib/foundation/base/go_time.h"
+#include "lib/foundation/base/snapshot_tar.h"
 #include "lib/model/config/config_entry.h"
 
 namespace discovery::server {
@@ -37,6 +38,9 @@ Leader::Leader(env::Env& env, const state::Store& state, Options options, Propos
                    return this->propose(model::AuthorityCommand{
                        std::make_shared<const model::AuthorityChange>(std::move(change))});
                  }),
+      state_limit_(
+          env, state, [log = options_.raft_log] { return log != nullptr ? log->node().replay_bytes() : 0; },
+          base::SnapshotTar::kMaxState),
       upkeep_(env, state, options_.self.datacenter, options_.acl, options_.autopilot,
               [this](model::Command command) { return this->propose(std::move(command)); }) {
   if (options_.primary) start_replication();
@@ -82,6 +86,12 @@ model::ReplicationStatus Leader::replication() const {
     status.last_error = base::format_timestamp(progress.last_error);
   status.last_error_message = progress.last_error_message;
   return status;
+}
+
+Status Leader::ca_health() const {
+  if (ca_replication_ == nullptr || !ca_replication_->progress().failing) return authority_.health();
+  return {Code::kUnavailable, "cannot follow the CA of " + options_.primary->primary + ": " +
+                                  ca_replication_->progress().last_error_message};
 }
 
 model::Protections Leader::active_protections() const { return state::active_protections(state_.snapshot()); }

@@ -26,6 +26,7 @@
 #include "lib/cluster/server/leader/upkeep.h"
 #include "lib/cluster/server/log/log_clock.h"
 #include "lib/cluster/server/replication/replication.h"
+#include "lib/cluster/server/requests/state_limit.h"
 #include "lib/cluster/state/commit_effects.h"
 #include "lib/cluster/state/store.h"
 #include "lib/foundation/base/lifetime.h"
@@ -57,6 +58,7 @@ class Leader {
     metrics::Registry* metrics = nullptr;          ///< likewise
     std::string ca_provider{};                     ///< likewise
     http1::ProxySettings proxies{};                ///< likewise
+    const RaftLog* raft_log = nullptr;             ///< likewise
   };
   /// Puts a command into the log. What must happen is proposed again if it fails.
   using Propose = std::function<Async<model::Outcome>(model::Command)>;
@@ -87,6 +89,11 @@ class Leader {
   bool renew(const model::SessionKey& session) { return timers_.renew(session); }
   std::size_t sessions_with_ttl() const noexcept { return timers_.size(); }
   mesh::CertificateAuthority& authority() noexcept { return authority_; }
+  /// Why the mesh's CA does not work, or does not follow the primary's.
+  Status ca_health() const;
+  StateLimit& state_limit() noexcept { return state_limit_; }
+  const StateLimit& state_limit() const noexcept { return state_limit_; }
+  state::Snapshot snapshot() const { return state_.snapshot(); }
   /// Null: peering is disabled.
   peering::Manager* peerings() const noexcept { return peerings_.get(); }
   LogClock& clock() noexcept { return clock_; }
@@ -121,6 +128,7 @@ class Leader {
   Index buried_at_ = 0;  ///< the latest tombstone; 0: none since they were forgotten
   const std::unique_ptr<env::Timer> registering_, releasing_, reaping_;
   mesh::CertificateAuthority authority_;
+  StateLimit state_limit_;
   Upkeep upkeep_;
   LogClock clock_{env_, state_, std::bind_front(&Leader::propose, this)};
   EvictionReporter evictions_{env_, options_.metrics};
