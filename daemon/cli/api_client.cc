@@ -139,7 +139,10 @@ http1::ClientRequest to_message(const ApiClientConfig& config, const ApiRequest&
   message.method = request.method;
   message.host = host_and_port(config);
   message.target = config.base_path + request.path;
-  append_query(message.target, config.query);
+  Query defaults = config.query;
+  for (const auto& own : request.query)
+    std::erase_if(defaults, [&](const auto& each) { return each.first == own.first && !own.second.empty(); });
+  append_query(message.target, defaults);
   append_query(message.target, request.query);
   if (config.stale && request.method == "GET") append_query(message.target, {{"stale", ""}});
   if (!config.token.empty()) message.headers.add("X-Consul-Token", config.token);

@@ -6,8 +6,8 @@
 
 namespace discovery::cli {
 
-/// Prints the review's warnings, and one for each of its names that the cluster does not know. Names that
-/// cannot be looked up get none.
+/// Prints the review's warnings, and one for each of its names that the cluster does not know. It looks them
+/// up with the caller's token, so a hidden name gets the same warning as an absent one.
 void print_review(Context& context, ApiClient& client, const model::Review& review);
 
 }  // namespace discovery::cli

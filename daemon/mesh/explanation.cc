@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "lib/foundation/base/strings.h"
+#include "lib/model/config/envoy_checks.h"
 
 namespace discovery::cli {
 namespace {
@@ -110,6 +111,22 @@ class Explainer {
     return text_of(proxy, "Mode") == "transparent" ? "is a transparent proxy" : "";
   }
 
+  /// Reports each extension of a proxy's merged registration once, whether or not its Envoy uses this agent.
+  void check_extensions(const JsonValue& proxy, const std::string& service, bool is_source) {
+    for (const JsonValue& stored : elements(child(child(proxy, "Proxy"), "EnvoyExtensions"))) {
+      model::EnvoyExtension extension;
+      extension.name = text_of(stored, "Name");
+      extension.required = child(stored, "Required").IsTrue();
+      extension.arguments.json = to_text(child(stored, "Arguments"));
+      const model::ExtensionEffect effect = model::effect_of(extension, text_of(proxy, "Kind"));
+      const bool blocks = is_source ? effect.blocks_outbound : effect.blocks_inbound;
+      std::string text = text_of(stored, "Name") + " of " + service + " is not supported, so " +
+                         (blocks ? "its proxies refuse this traffic" : "it is not applied");
+      if (std::ranges::find(findings_, text, &Finding::text) == findings_.end())
+        add(blocks ? Grade::kPartial : Grade::kNote, "extension", std::move(text));
+    }
+  }
+
   void check_source() {
     const auto instances = read("upstream", "/v1/health/connect/" + source_, {{"merge-central-config", ""}});
     if (!instances) return;
@@ -126,6 +143,7 @@ class Explainer {
           text_of(service, "ID") + " on " + text_of(child(instance, "Node"), "Node") + " " +
               (way.empty() ? "has no upstream " + destination_ : way));
       if (!failure.empty()) add(Grade::kPartial, "source", failure);
+      check_extensions(service, source_, /*is_source=*/true);
     }
     if (any_works) limit_grades(first, Grade::kPartial);
   }
@@ -204,8 +222,9 @@ class Explainer {
     constexpr std::size_t kMaxShown = 5;
     const std::string service = text_of(target, "Service"),
                       filter = text_of(child(target, "Subset"), "Filter");
-    const auto instances = read("health", "/v1/health/connect/" + service,
-                                {{"dc", text_of(target, "Datacenter")}, {"filter", filter}});
+    const auto instances =
+        read("health", "/v1/health/connect/" + service,
+             {{"dc", text_of(target, "Datacenter")}, {"filter", filter}, {"merge-central-config", ""}});
     if (!instances) return false;
     const std::size_t total = elements(*instances).size();
     if (total == 0) {
@@ -216,6 +235,7 @@ class Explainer {
     }
     std::size_t failing = 0;
     for (const JsonValue& instance : elements(*instances)) {
+      check_extensions(child(instance, "Service"), service, /*is_source=*/false);
       receivers_.insert(text_of(child(instance, "Service"), "Service"));
       std::string failure = failing_check(instance, child(child(target, "Subset"), "OnlyPassing").IsTrue());
       if (failure.empty() && calls_with_envoy_ && text_of(target, "Datacenter") == home_)

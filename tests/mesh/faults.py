@@ -252,6 +252,33 @@ def mistakes():
         contains(failure_of(agent, "connect", "explain", "web", "api"), "app.test")
 
 
+def unknown_names():
+    with step("each kind of name that matches nothing gets one warning"):
+        agent = Agent(peering=True)
+        agent.put("/v1/catalog/register", {"Node": "other", "Address": "127.0.0.1", "Service": {"Service": "web"}})
+        until("a peering", lambda: agent.call("POST", "/v1/peering/token", {"PeerName": "west"}).status, 200)
+        listener = {"Name": "main", "Port": 443, "Protocol": "http", "Default": {"JWT": {"Providers": [{"Name": "oss"}]}},
+                    "TLS": {"Certificates": [{"Kind": "inline-certificate", "Name": "stie"}]}}
+        for kind, name, fields, parts in (
+            ("service-resolver", "web", {"Failover": {"*": {"Datacenters": ["dc1", "dc9"]}}}, ['datacenter "dc9"']),
+            ("service-resolver", "old", {"Redirect": {"Service": "wbe", "Datacenter": "dc1"}}, ['service "wbe"']),
+            ("service-resolver", "old", {"Redirect": {"Service": "db", "Peer": "west"}}, ['imported from peer "west"']),
+            ("service-defaults", "web", {"Protocol": "http", "Mode": "transparnet", "MeshGateway": {"Mode": "locl"}},
+             ["transparnet", "locl"]),
+            ("service-defaults", "web", {"Protocol": "HTTP", "Mode": "direct", "MeshGateway": {"Mode": "local"}}, []),
+            ("service-defaults", "new", {"Protocol": "htpp"}, ['service "new"', "htpp"]),
+            ("exported-services", "default",
+             {"Services": [{"Name": "new", "Consumers": [{"Peer": "west"}, {"Peer": "wset"}, {"Partition": "p"}]}]},
+             ['service "new"', 'peering "wset"', "Partition"]),
+            ("api-gateway", "door", {"Listeners": [listener]}, ['service "door"', '"stie"', '"oss"']),
+            ("http-route", "r", {"Parents": [{"Name": "door", "SectionName": each} for each in ("main", "mian")]}, ['"mian"']),
+            ("jwt-provider", "sso", {"JSONWebKeySet": {"Remote": {"URI": "https://localhost/"}}}, ["TrustedCA"]),
+        ):
+            warnings = warnings_of(agent, "config", "write", "-", text=json.dumps({"Kind": kind, "Name": name, **fields}))
+            contains(warnings, *parts)
+            expect(f"the number of warnings in {warnings!r}", warnings.count("Warning:"), len(parts))
+
+
 def cluster_defaults():
     with step("a server denies by default", needed=True):
         server = Agent(acl=True)
@@ -528,6 +555,7 @@ def exhaustion():
 SCENARIOS = {
     "containment": containment,
     "mistakes": mistakes,
+    "unknown-names": unknown_names,
     "cluster-defaults": cluster_defaults,
     "revocation": revocation,
     "agent-restart": agent_restart,

@@ -61,6 +61,10 @@ def explain():
         agent.put("/v1/agent/service/register", {"Name": "edge", "Kind": "ingress-gateway"})
         agent.configure("ingress-gateway", "edge", Listeners=[{"Port": 80, "Protocol": "http", "Services": [{"Name": "api"}]}])
         contains(failure_of(agent, "connect", "explain", "edge", "api"), "edge has no Envoy", "may not always")
+    with step("an extension that is not applied is named, also without an Envoy"):
+        Instance(agent, "guarded-1")
+        agent.configure("service-defaults", "guarded", EnvoyExtensions=[{"Name": "builtin/lua", "Arguments": {"Script": "--"}}])
+        says("builtin/lua of guarded", "not applied", destination="guarded")
     with step("a missing upstream and missing instances are named"):
         says("no upstream", "no instance", destination="apy")
     with step("a failing check is named"):

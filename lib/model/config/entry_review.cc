@@ -30,13 +30,70 @@ void add_name(std::set<std::string>& names, std::string_view name) {
   if (!name.empty() && name != checks::kAnyName) names.emplace(name);
 }
 
+std::vector<std::string> strings_in(const hcl::Value* value) {
+  std::vector<std::string> texts;
+  if (value == nullptr) return texts;
+  for (const hcl::Value& each : value->as_list() != nullptr ? *value->as_list() : hcl::Value::List{*value}) {
+    if (each.as_string() != nullptr && !each.as_string()->empty()) texts.push_back(*each.as_string());
+  }
+  return texts;
+}
+
+/// A field that servers store with any text, although only some values have a meaning.
+struct FieldChoices {
+  std::string_view record;  ///< the field that holds its record; "*": any
+  std::string_view field;
+  std::string_view values;
+  bool ignores_case = false;
+};
+
+constexpr FieldChoices kFieldChoices[] = {
+    {"MeshGateway", "Mode", "none, local, remote"},
+    {"", "Mode", "direct, transparent"},
+    {"Proxy", "Mode", "direct, transparent"},
+    {"Paths", "Protocol", "http, http2", true},
+    {"*", "Protocol", "tcp, http, http2, grpc", true},
+    {"*", "Namespace", "default"},
+    {"*", "Partition", "default"},
+    {"Config", "protocol", "tcp, http, http2, grpc", true},
+    {"Config", "balance_inbound_connections", "exact_balance"},
+    {"Config", "balance_outbound_connections", "exact_balance"},
+    {"Config", "envoy_dns_discovery_type", "logical_dns, strict_dns", true},
+    {"RequestNormalization", "PathWithEscapedSlashesAction",
+     "IMPLEMENTATION_SPECIFIC_DEFAULT, KEEP_UNCHANGED, REJECT_REQUEST, UNESCAPE_AND_REDIRECT, "
+     "UNESCAPE_AND_FORWARD"},
+    {"RequestNormalization", "HeadersWithUnderscoresAction", "ALLOW, REJECT_REQUEST, DROP_HEADER"},
+    {"RetryFilter", "RetryOn",
+     "5xx, gateway-error, reset, reset-before-request, connect-failure, envoy-ratelimited, retriable-4xx, "
+     "refused-stream, retriable-status-codes, cancelled, deadline-exceeded, internal, resource-exhausted, "
+     "unavailable"},
+};
+
 /// Visits each record of an entry or a registration.
 struct Reviewer {
   std::string_view kind;
+  std::string_view entry_name{};
   Review result{};
 
   void warn(const std::string& path, const std::string& problem) {
     result.warnings.push_back(path + " " + problem);
+  }
+
+  void check_choices(std::string_view field, const hcl::Value& record, const std::string& path) {
+    for (const hcl::Member& member : *record.as_object()) {
+      const auto* const row = std::ranges::find_if(kFieldChoices, [&](const FieldChoices& each) {
+        return each.field == member.key && (each.record == field || each.record == "*");
+      });
+      if (row == std::end(kFieldChoices)) continue;
+      for (const std::string& text : strings_in(&member.value)) {
+        const std::string given = row->ignores_case ? base::to_lower(text) : text;
+        const auto matches = [&](std::string_view value) { return base::trim(value) == given; };
+        if (std::ranges::none_of(base::split(row->values, ','), matches))
+          warn(
+              path.empty() ? member.key : path + "." + member.key,
+              "has the unknown value " + base::go_quote(text) + " (known: " + std::string(row->values) + ")");
+      }
+    }
   }
 
   void check_config(const hcl::Value& config, const std::string& path) {
@@ -44,6 +101,7 @@ struct Reviewer {
          unused_config_keys(hcl::to_json(config), path.find("Upstreams") != std::string::npos))
       warn(path + "." + key, "has no effect: no proxy reads this key");
     if (config.as_object() == nullptr) return;
+    check_choices("Config", config, path);
     for (const hcl::Member& member : *config.as_object()) {
       const std::string key = base::to_lower(member.key), text = string_member(config, member.key);
       const bool is_number = key.ends_with("_ms") || key.ends_with("_port") || key.starts_with("max_");
@@ -87,21 +145,46 @@ struct Reviewer {
                       : "is not supported and has no effect");
   }
 
-  void collect_names(std::string_view field, const hcl::Value& record) {
+  /// Empty if the record refers to no service.
+  std::string service_in(std::string_view field, const hcl::Value& record) const {
+    if (checks::is_one_of(field, {"Sources", "Services", "Overrides"})) return string_member(record, "Name");
+    if (string_member(record, "DestinationType") == "prepared_query") return {};
+    return string_member(record, "Service") + string_member(record, "DestinationName");
+  }
+
+  void collect_services(std::string_view field, const hcl::Value& record) {
     const std::string peer = string_member(record, "Peer") + string_member(record, "DestinationPeer");
+    const hcl::Value* const several = record.find("Datacenters");
+    const std::vector<std::string> datacenters =
+        strings_in(several != nullptr ? several : record.find("Datacenter"));
+    std::string service = service_in(field, record);
+    if (peer.empty() && datacenters.empty()) return add_name(result.services, service);
+    if (service.empty() && kind == kServiceResolver) service = entry_name;
     add_name(result.peers, peer);
-    if (!peer.empty() || record.find("Datacenter") != nullptr || record.find("Datacenters") != nullptr)
-      return;
-    add_name(result.services, string_member(record, "Service"));
-    if (string_member(record, "DestinationType") != "prepared_query")
-      add_name(result.services, string_member(record, "DestinationName"));
-    if (field == "Parents") add_name(result.gateways, string_member(record, "Name"));
-    if (checks::is_one_of(field, {"Sources", "Services", "Overrides"}))
-      add_name(result.services, string_member(record, "Name"));
+    // A peer does not tell which callers it has.
+    if (!peer.empty() && field != "Sources") add_name(result.imported_services[peer], service);
+    for (const std::string& datacenter : datacenters) {
+      result.datacenters.insert(datacenter);
+      add_name(result.remote_services[datacenter], service);
+    }
+  }
+
+  void collect_entries(std::string_view field, const hcl::Value& record) {
+    const std::string name = string_member(record, "Name");
+    if (field == "Providers") add_name(result.entries[std::string(kJwtProvider)], name);
+    if (field == "Certificates") {
+      const bool in_files = string_member(record, "Kind") == kFileSystemCertificate;
+      add_name(result.entries[std::string(in_files ? kFileSystemCertificate : kInlineCertificate)], name);
+    }
+    if (field != "Parents") return;
+    add_name(result.entries[std::string(kApiGateway)], name);
+    add_name(result.listeners[name], string_member(record, "SectionName"));
   }
 
   void check_record(std::string_view field, const hcl::Value& record, const std::string& path) {
-    collect_names(field, record);
+    collect_services(field, record);
+    collect_entries(field, record);
+    check_choices(field, record, path);
     if (field == "JWKSCluster" &&
         checks::is_one_of(string_member(record, "DiscoveryType"), {"EDS", "ORIGINAL_DST"}))
       warn(path + ".DiscoveryType", "cannot reach a key server, so STRICT_DNS applies");
@@ -141,14 +224,19 @@ struct Reviewer {
 }  // namespace
 
 Review review(const ConfigEntry& entry) {
-  Reviewer reviewer{entry.kind->name};
+  Reviewer reviewer{entry.kind->name, entry.name};
   const Part root = entry.root();
   if (root) reviewer.visit({}, *root.content(), {});
-  if ((entry.kind->name == kServiceDefaults && !root.has("Destination")) ||
+  if (checks::is_one_of(entry.kind->name, {kIngressGateway, kTerminatingGateway, kApiGateway}) ||
+      (entry.kind->name == kServiceDefaults && !root.has("Destination")) ||
       (entry.kind->name == kServiceResolver && !root.has("Redirect") && !root.has("Failover")))
     add_name(reviewer.result.services, entry.name);
   if (entry.kind->name == kJwtProvider && is_empty_key_set(root.record("JSONWebKeySet")))
     reviewer.warn("JSONWebKeySet", "has no keys, so no token is accepted");
+  if (entry.kind->name == kJwtProvider && lacks_trusted_ca(root.record("JSONWebKeySet")))
+    reviewer.warn("JSONWebKeySet.Remote",
+                  "has no JWKSCluster.TLSCertificates.TrustedCA, so the key server is not verified, and "
+                  "whoever impersonates it can forge tokens");
   if (entry.kind->name != kServiceIntentions) return std::move(reviewer.result);
   add_name(reviewer.result.services, entry.name);
   std::set<std::pair<std::string, std::string_view>> sources;

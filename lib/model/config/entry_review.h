@@ -3,6 +3,7 @@
 /// \file
 /// What is suspicious about a valid config entry or proxy registration. Pure.
 
+#include <map>
 #include <set>
 #include <string>
 #include <vector>
@@ -13,8 +14,10 @@ namespace discovery::model {
 
 struct Review {
   std::vector<std::string> warnings{};  ///< about settings that will not apply as written
-  /// Names without which it has no effect. Wildcards and the services of peers are left out.
-  std::set<std::string> services{}, peers{}, gateways{};
+  /// Names without which it has no effect. Wildcards are left out.
+  std::set<std::string> services{}, peers{}, datacenters{};
+  /// More names, by their datacenter, their peer, their kind of config entry, and their API gateway.
+  std::map<std::string, std::set<std::string>> remote_services{}, imported_services{}, entries{}, listeners{};
 };
 
 Review review(const ConfigEntry& entry);

@@ -97,6 +97,14 @@ bool is_empty_key_set(const Part& keys) {
   return list != nullptr && list->as_list() != nullptr && list->as_list()->empty();
 }
 
+bool lacks_trusted_ca(const Part& keys) {
+  const Part remote = keys.record("Remote");
+  const std::optional<KeyServer> server = key_server(remote.text("URI"));
+  const Part ca = remote.record("JWKSCluster").record("TLSCertificates").record("TrustedCA");
+  return server && server->tls && !ca.has("Filename") && !ca.has("EnvironmentVariable") &&
+         !ca.has("InlineString") && !ca.has("InlineBytes");
+}
+
 Status check_usable_key_set(const Part& keys) {
   const Part local = keys.record("Local");
   return local ? check_local_keys(local) : check_remote_keys(keys.record("Remote"));
