@@ -246,7 +246,13 @@ Engine::AnswerPtr Engine::make_long_answer(Evaluated& evaluated) {
 }
 
 /// Has a worker evaluate a question. kResourceExhausted.
-Status Engine::launch(Shared& shared) {
+Status Engine::launch(Shared& shared, acl::Share share) {
+  const std::size_t limit = acl::limit_for(share, limits_.max_long_queries);
+  const auto refusal = [limit] {
+    return Status(Code::kResourceExhausted,
+                  "too many concurrent expensive queries (limit " + std::to_string(limit) + ")");
+  };
+  if (share == acl::Share::kOpenHalf && in_flight_ >= limit) return refusal();
   auto flight = std::make_shared<Flight>();
   Status status = workers_->run(
       // The store and the question outlive this: the engine waits for it before it goes.
@@ -255,10 +261,8 @@ Status Engine::launch(Shared& shared) {
         if (flight->result.ok()) flight->answer = make_long_answer(*flight->result);
       },
       [this, &shared] { land(shared); });
-  if (!status.ok()) {
-    return {Code::kResourceExhausted,
-            "too many concurrent expensive queries (limit " + std::to_string(limits_.max_long_queries) + ")"};
-  }
+  if (!status.ok()) return refusal();
+  ++in_flight_;
   // What is committed from now on may or may not be in its snapshot.
   shared.subscription = registry_.subscribe(interests(shared.question), shared);
   shared.overtaken = false;
@@ -295,6 +299,7 @@ void Engine::catch_up_with(Flight& flight, Shared& shared) {
 }
 
 void Engine::land(Shared& shared) {
+  --in_flight_;
   const std::shared_ptr<Flight> flight = std::move(shared.flight);
   std::erase(recording_, flight.get());
   if (shared.overtaken && flight->changes && flight->result.ok()) catch_up_with(*flight, shared);

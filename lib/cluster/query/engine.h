@@ -33,6 +33,7 @@
 #include "lib/cluster/state/watch_registry.h"
 #include "lib/foundation/base/intrusive_list.h"
 #include "lib/foundation/env/env.h"
+#include "lib/model/acl/share.h"
 #include "lib/model/answer.h"
 #include "lib/model/query.h"
 
@@ -83,6 +84,9 @@ class Engine {
   /// here. kInvalidArgument (filter), kResourceExhausted, kCancelled (read.call.stop, or the engine ends).
   Async<model::Answer> query(model::Query query, model::Read read, const Meta& meta);
 
+  /// Whether one more query may wait. query() asks this itself, for the read's viewer. kResourceExhausted.
+  Status admit_waiter(acl::Share share);
+
   /// How the server takes part in queries that have to wait.
   struct Owner {
     /// Brings the metadata up to date when such a query is answered.
@@ -129,7 +133,7 @@ class Engine {
   void evict();
   void invalidate();
 
-  Status launch(Shared& shared);
+  Status launch(Shared& shared, acl::Share share = acl::Share::kWhole);
   void launch_or_queue(Shared& shared);
   void land(Shared& shared);
   void catch_up_with(Flight& flight, Shared& shared);
@@ -162,6 +166,7 @@ class Engine {
   Owner owner_;
   Index restored_at_ = 0;  ///< the index of the last snapshot that was loaded
   Duration restore_time_{};
+  std::size_t in_flight_ = 0;  // evaluations that workers have
   Statistics statistics_;
   model::SharedAnswer::Ledger answer_bytes_;
   state::WatchRegistry registry_;

@@ -30,13 +30,17 @@ constexpr Index kJumpedIndex = Index{1} << 32;
 
 }  // namespace
 
+Status Engine::admit_waiter(acl::Share share) {
+  const std::size_t limit = acl::limit_for(share, limits_.max_waiting);
+  if (waiters_.size() < limit) return {};
+  ++statistics_.refused;
+  return {Code::kResourceExhausted,
+          "too many concurrent blocking queries (limit " + std::to_string(limit) + ")"};
+}
+
 void Engine::wait(const Asked& asked, Done done) {
   const auto& [known, query, read, meta] = asked;
-  if (waiters_.size() >= limits_.max_waiting) {
-    ++statistics_.refused;
-    return done(Status(Code::kResourceExhausted, "too many concurrent blocking queries (limit " +
-                                                     std::to_string(limits_.max_waiting) + ")"));
-  }
+  if (Status status = admit_waiter(acl::share_for(read.viewer)); !status.ok()) return done(std::move(status));
   std::shared_ptr<Shared> found = known.lock();
   Shared& shared = found ? *found : shared_for(query, read);
   found.reset();  // the engine has it
@@ -54,7 +58,7 @@ void Engine::wait(const Asked& asked, Done done) {
 
 void Engine::wait_for_flight(Shared& shared, const model::Read& read, const Meta& meta, Done done) {
   if (!shared.flight && !shared.to_launch) {
-    if (Status status = launch(shared); !status.ok()) {
+    if (Status status = launch(shared, acl::share_for(read.viewer)); !status.ok()) {
       ++statistics_.refused;
       keep(shared);
       return done(std::move(status));

@@ -88,13 +88,16 @@ class Snapshots::Session : public std::enable_shared_from_this<Session> {
     });
   }
 
- private:
+  /// Whether the server is working on its request, as opposed to awaiting or having refused it.
+  bool is_served() const { return served_; }
+
   void end() {
     const auto self = shared_from_this();
     owner_.sessions_.erase(number_);
     if (reader_) std::exchange(reader_, nullptr)(upload_lost());
   }
 
+ private:
   static Status upload_lost() {
     return {Code::kUnavailable, "the connection ended before the snapshot was complete"};
   }
@@ -157,6 +160,7 @@ class Snapshots::Session : public std::enable_shared_from_this<Session> {
   }
 
   void save() {
+    served_ = true;
     timer_->cancel();
     server().save_state(call(), head_.stale).then([weak = weak_from_this()](Result<model::SavedState> saved) {
       const auto self = weak.lock();
@@ -169,6 +173,7 @@ class Snapshots::Session : public std::enable_shared_from_this<Session> {
   }
 
   void restore() {
+    served_ = true;
     model::IncomingArchive archive{std::exchange(bytes_, {})};
     if (!input_ended_) {
       archive.more = [weak = weak_from_this()]() -> Async<std::string> {
@@ -186,6 +191,7 @@ class Snapshots::Session : public std::enable_shared_from_this<Session> {
 
   void answer(const Status& status, Index index = 0, bool known_leader = true, Duration last_contact = {}) {
     if (!answer_.empty()) return;
+    served_ = status.ok();
     if (!status.ok() || head_.order == Order::kRestore) bytes_.clear();
     answer_ = codec::to_msgpack(SnapshotAnswer{status.message(), std::max<Index>(index, 1),
                                                status.ok() && known_leader, last_contact.count()});
@@ -230,6 +236,7 @@ class Snapshots::Session : public std::enable_shared_from_this<Session> {
   const std::uint64_t number_;
   SnapshotHead head_;
   bool has_head_ = false;
+  bool served_ = false;
   bool reading_ = false;
   bool input_ended_ = false;
   bool answered_ = false;  ///< all output is written
@@ -255,7 +262,12 @@ Snapshots::Snapshots(env::Env& env, ServerCalls& server, const Limits& limits,
 Snapshots::~Snapshots() = default;
 
 void Snapshots::accept(std::unique_ptr<env::Stream> stream) {
-  if (sessions_.size() >= limits_.max_connections) return;
+  if (sessions_.size() >= limits_.max_connections) {
+    const auto oldest = std::find_if(sessions_.begin(), sessions_.end(),
+                                     [](const auto& one) { return !one.second->is_served(); });
+    if (oldest == sessions_.end()) return;
+    oldest->second->end();
+  }
   const std::uint64_t number = ++last_number_;
   const auto session = std::make_shared<Session>(*this, number, std::move(stream));
   sessions_.emplace(number, session);

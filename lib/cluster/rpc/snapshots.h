@@ -29,7 +29,7 @@ class Snapshots {
  public:
   struct Limits {
     std::size_t max_archive_bytes = std::size_t{1} << 30;  ///< of one that is restored
-    std::size_t max_connections = 4;                       ///< at a time; a further one is closed
+    std::size_t max_connections = 4;                       ///< a silent or refused one gives way
     Duration silence = std::chrono::seconds(60);           ///< within an archive
   };
 

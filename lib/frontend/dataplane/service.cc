@@ -6,6 +6,7 @@
 
 #include "lib/audit/audited_backend.h"
 #include "lib/foundation/base/lifetime.h"
+#include "lib/model/acl/share.h"
 #include "lib/model/mesh/public_grpc.h"
 #include "lib/net/grpc/request_handler.h"
 #include "lib/net/grpc/status.h"
@@ -36,7 +37,7 @@ class Service::Handler final : public grpc::RequestHandler {
               request_.caller->accessor == acl::kAnonymous)
             return respond(Status(Code::kUnauthenticated,
                                   "this method needs an ACL token in the metadata x-consul-token"));
-          if (!request_.caller || request_.caller->accessor != acl::kAnonymous) call().set_authorized();
+          if (acl::share_for(request_.caller) == acl::Share::kWhole) call().set_authorized();
           evaluate();
         }));
   }

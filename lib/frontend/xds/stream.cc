@@ -11,6 +11,7 @@
 #include "lib/frontend/xds/delta_state.h"
 #include "lib/frontend/xds/sotw_state.h"
 #include "lib/model/acl/identity.h"
+#include "lib/model/acl/share.h"
 
 namespace discovery::xds {
 namespace {
@@ -121,7 +122,7 @@ void Stream::on_identity(const Result<model::Answer>& answer) {
   if (!verdict.ok()) return definite ? on_denial(verdict) : schedule_check(kCheckRetryDelay);
   denied_at_.reset();
   if (!node_id_) return;
-  if (!caller || service_ || caller->accessor != acl::kAnonymous) call_.set_authorized();
+  if (service_ || acl::share_for(caller) == acl::Share::kWhole) call_.set_authorized();
   if (service_ && !std::exchange(recorded_, true)) record({});
   if (caller && !permissions_)
     permissions_.emplace(context_.backend, token_,

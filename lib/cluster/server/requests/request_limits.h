@@ -11,6 +11,7 @@
 #include <discovery/status.h>
 
 #include "lib/foundation/base/rate_limiter.h"
+#include "lib/model/acl/share.h"
 #include "lib/model/backend.h"
 
 namespace discovery::server {
@@ -33,17 +34,29 @@ class RequestLimiter {
 
   RequestLimiter(Clock& clock, const RequestLimits& limits, OnExceeded on_exceeded);
 
+  /// \name Counts a request if the open half of the burst has room, which needs no lookup of its token
+  /// @{
+  bool try_read() { return reads_.open_half.allow(clock_.monotonic()); }
+  bool try_write() { return writes_.open_half.allow(clock_.monotonic()); }
+  /// @}
   /// kResourceExhausted with Consul's text.
-  Status admit_read();
-  Status admit_write();
+  Status admit_read(acl::Share share = acl::Share::kWhole);
+  Status admit_write(acl::Share share = acl::Share::kWhole);
 
  private:
-  Status admit(base::RateLimiter& bucket, std::string_view limit, std::string_view refusal);
+  /// The reserved half of the burst is a debt of the bucket, so it is refilled first.
+  struct Bucket {
+    explicit Bucket(double rate);
+    base::RateLimiter open_half;
+    Duration max_debt;
+  };
+
+  Status admit(Bucket& bucket, acl::Share share, std::string_view limit, std::string_view refusal);
 
   Clock& clock_;
   const bool enforces_;
   const OnExceeded on_exceeded_;
-  base::RateLimiter reads_, writes_;
+  Bucket reads_, writes_;
 };
 
 }  // namespace discovery::server
