@@ -88,13 +88,17 @@ class KvHistory final : public RequestCommand {
     return {Code::kNotFound, "The history has no value at index " + std::to_string(index)};
   }
 
+  static std::string author_text(const model::KeyVersionForm& version) {
+    return version.subject.empty() ? version.author : version.author + " " + base::go_quote(version.subject);
+  }
+
   static void print_diffs(Context& context, const Versions& versions) {
     for (std::size_t at = 0; at < versions.size(); ++at) {
       const model::KeyVersionForm& version = versions[at];
       const bool oldest = at + 1 == versions.size() || versions[at + 1].key != version.key;
       context.out << (at == 0 ? "" : "\n") << version.key << (version.deleted ? " deleted" : " written")
                   << " at index " << version.index << (version.time.empty() ? "" : ", ") << version.time
-                  << (version.author.empty() ? "" : ", by ") << version.author
+                  << (version.author.empty() ? "" : ", by ") << author_text(version)
                   << (oldest ? " (oldest version kept)\n" : "\n")
                   << diff_versions(oldest ? model::absent_version({}, 0) : to_row(versions[at + 1]),
                                    to_row(version));
@@ -114,7 +118,7 @@ class KvHistory final : public RequestCommand {
         value += "... (" + std::to_string(version.value.size()) + " bytes)";
       rows.push_back({version.key, std::to_string(version.index), version.time.empty() ? "-" : version.time,
                       std::to_string(version.flags), value});
-      if (has_authors) rows.back().push_back(version.author.empty() ? "-" : version.author);
+      if (has_authors) rows.back().push_back(version.author.empty() ? "-" : author_text(version));
     }
     context.out << columns(rows) << '\n';
   }

@@ -301,6 +301,7 @@ class KubernetesLogin final : public Proof {
     if (parts.size() != 4) return end(invalid_argument("lookup failed: unexpected username format"));
     if (parts[0] != "system" || parts[1] != "serviceaccount")
       return end(invalid_argument("lookup failed: username returned is not a service account"));
+    who_.subject = name;
     who_.account = {std::string(parts[2]), std::string(parts[3]), text_in(*user, "uid")};
     const std::string account = "/api/v1/namespaces/" + base::percent_encode(who_.account.name_space) +
                                 "/serviceaccounts/" + base::percent_encode(who_.account.name);

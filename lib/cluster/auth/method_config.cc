@@ -149,6 +149,10 @@ Result<Proven> take_claims(const hcl::Value& claims, const JwtConfig& config) {
       if (!text.empty()) values.push_back(std::move(text));
     }
   }
+  const hcl::Value* subject = claims.find("sub");
+  if (subject != nullptr && to_text(*subject, who.subject) && !who.subject.empty()) return who;
+  for (const auto& [name, value] : who.values)
+    who.subject.append(who.subject.empty() ? "" : ",").append(name).append("=").append(value);
   return who;
 }
 

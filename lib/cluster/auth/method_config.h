@@ -67,6 +67,8 @@ struct Proven {
   Account account{};
   /// Mapped names whose claim is absent. Selectors do not see them; templates expand them to nothing.
   std::vector<std::string> absent_values{};
+  /// The claim `sub`, or else the mapped claims; for Kubernetes, the user name of the service account.
+  std::string subject{};
 };
 
 /// What a token's claims come to. kInvalidArgument: one that is mapped is no text or list of texts, and a

@@ -22,10 +22,12 @@
 #include "lib/foundation/base/user_text.h"
 #include "lib/foundation/base/uuid.h"
 #include "lib/model/acl/acl.h"
+#include "lib/model/acl/subject.h"
 #include "lib/model/catalog/prepared_query.h"
 #include "lib/model/command_rules.h"
 #include "lib/model/config/config_entry.h"
 #include "lib/model/config/envoy_checks.h"
+#include "lib/model/kv/history.h"
 #include "lib/model/mesh/intention.h"
 
 namespace discovery::server {
@@ -110,6 +112,13 @@ Status check_proxy_settings(const model::Command& command, const model::Override
   // Consul's own message comes first. Its checks also complete the entry.
   model::ConfigEntry completed = *config->entry;
   return completed.kind->check(completed).ok() ? model::check_for_envoy(completed, overrides) : Status();
+}
+
+/// The author that key history stores for a token with a verified subject; empty for any other.
+std::string login_author(const state::Store& store, const std::string& secret) {
+  const model::AclTokenPtr token = state::find_token_by_secret(store.snapshot(), secret);
+  const std::string_view subject = token ? model::login_subject(*token) : "";
+  return subject.empty() ? "" : model::VersionAuthor{token->accessor, subject}.stored();
 }
 
 }  // namespace
@@ -207,12 +216,15 @@ Async<model::Outcome> Server::change_acls(model::AclCommand command, const Call&
 Async<model::Outcome> Server::apply_as(const acl::IdentityPtr& who, model::Command command,
                                        const Call& call) {
   if (Status status = access_.permit(*who, command); !status.ok()) return status;
+  const bool keeps_history = leader_ && leader_->clock().has_policies();
+  const std::string person = keeps_history ? login_author(machine_.store(), call.token) : std::string();
+  const std::string_view author = person.empty() ? who->accessor : person;
   if (auto* txn = std::get_if<model::TxnCommand>(&command)) {
     Decision refused = refuse_operations(*who, *txn);
     if (*refused) return **std::move(refused);
     HiddenGets hidden(*who, txn->operations);
     return base::and_then<model::Outcome>(
-        apply_here(std::move(command), call, who->accessor),
+        apply_here(std::move(command), call, author),
         [who, hidden = std::move(hidden)](model::Outcome outcome) -> Result<model::Outcome> {
           if (!outcome.details) return outcome;
           model::Value results = outcome.details->value();  // it may have read too
@@ -227,7 +239,7 @@ Async<model::Outcome> Server::apply_as(const acl::IdentityPtr& who, model::Comma
     change->caller = who;
     authority->change = std::move(change);
   }
-  return apply_here(std::move(command), call, who->accessor);
+  return apply_here(std::move(command), call, author);
 }
 
 /// What is wrong with the operations of a transaction, if somebody may not have one of them.
@@ -291,8 +303,14 @@ Async<model::Answer> Server::query_for_caller(model::Query&& query, model::Read&
   if (acl_kind_of(query) == model::AclKind::kToken && !access_.has_tokens())
     return ask_primary(std::move(query), std::move(read));
   // Who names a secret is told what it is good for, and servers find each other before they know any token.
-  if (names_secret(query) || model::serving_of(query).is_public)
+  if (names_secret(query) || model::serving_of(query).is_public) {
+    if (read.min_index != 0) {
+      const Result<acl::IdentityPtr> caller = access_.identify(read.call.token);
+      const acl::Share share = caller.ok() ? acl::share_for(*caller) : acl::Share::kOpenHalf;
+      if (Status status = engine_.admit_waiter(share); !status.ok()) return status;
+    }
     return query_here(std::move(query), std::move(read));
+  }
   if (auto who = metrics_.time_token([&] { return access_.identify(read.call.token); }); who.ok())
     return query_if_permitted(*std::move(who), std::move(query), std::move(read));
   Async<acl::IdentityPtr> stranger = identify(read.call.token);

@@ -12,6 +12,7 @@
 #include "lib/foundation/base/digest.h"
 #include "lib/foundation/base/go_time.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/model/acl/subject.h"
 
 namespace discovery::model {
 namespace {
@@ -165,7 +166,7 @@ void set_hash(AclRole& role) {
 
 void set_hash(AclToken& token) {
   Contents contents;
-  contents.add(token.description);
+  contents.add(std::string(plain_description(token)));
   contents.add(token.local ? "local" : "global");
   contents.add(token.policies);
   contents.add(token.roles);

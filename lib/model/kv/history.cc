@@ -56,7 +56,7 @@ KeyVersion to_row(const KeyVersionForm& form) {
           parse_log_time(form.time),
           form.replaced_index,
           parse_log_time(form.replaced_time),
-          form.author};
+          VersionAuthor{form.author, form.subject}.stored()};
 }
 
 }  // namespace discovery::model

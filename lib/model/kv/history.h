@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 #include <discovery/kv_history.h>
 #include <discovery/status.h>
@@ -74,8 +75,22 @@ std::string diff_versions(const KeyVersion& before, const KeyVersion& after);
 /// The version of a key that has been absent since `index`.
 KeyVersion absent_version(std::string_view key, Index index);
 
+/// Who made a version. It is stored as one text: the accessor ID and, after a login, a space and the subject.
+struct VersionAuthor {
+  std::string_view accessor, subject;
+
+  static VersionAuthor parse(std::string_view stored) {
+    const std::size_t space = stored.find(' ');
+    return {stored.substr(0, space), space == std::string_view::npos ? "" : stored.substr(space + 1)};
+  }
+  std::string stored() const {
+    return std::string(accessor).append(subject.empty() ? "" : " ").append(subject);
+  }
+};
+
 template <class Archive>
 void describe(Archive& archive, const KeyVersion& version) {
+  const VersionAuthor author = VersionAuthor::parse(version.author.view());
   archive.field("Key", version.entry->key());
   archive.bytes("Value", version.entry->value(), {.null_if_empty = true});
   archive.field("Flags", version.entry->flags());
@@ -84,7 +99,8 @@ void describe(Archive& archive, const KeyVersion& version) {
   archive.field("Time", format_log_time(version.time), {.omit_empty = true});
   archive.field("ReplacedIndex", version.replaced_index);
   archive.field("ReplacedTime", format_log_time(version.replaced_time), {.omit_empty = true});
-  archive.field("Author", version.author, {.omit_empty = true});
+  archive.field("Author", author.accessor, {.omit_empty = true});
+  archive.field("Subject", author.subject, {.omit_empty = true});
 }
 
 /// A KeyVersion as it is decoded.
@@ -93,6 +109,7 @@ struct KeyVersionForm {
   std::uint64_t flags = 0;
   bool deleted = false;
   Index index = 0, replaced_index = 0;
+  std::string subject{};
 };
 template <class Archive>
 void describe(Archive& archive, KeyVersionForm& form) {
@@ -105,6 +122,7 @@ void describe(Archive& archive, KeyVersionForm& form) {
   archive.field("ReplacedIndex", form.replaced_index);
   archive.field("ReplacedTime", form.replaced_time);
   archive.field("Author", form.author);
+  archive.field("Subject", form.subject);
 }
 inline bool is_whole(const KeyVersionForm& form) { return !form.key.empty(); }
 KeyVersion to_row(const KeyVersionForm& form);

@@ -23,6 +23,7 @@ export interface Version {
   Time?: string;
   /** The accessor ID of the token that wrote or deleted it. */
   Author?: string;
+  Subject?: string;
 }
 
 export interface Rollback {

@@ -1,4 +1,4 @@
-// Who made a change: the accessor ID of a token, and its description if the viewer may read it.
+// Who made a change: the accessor ID of a token, and the subject of its login, or its description if the viewer may read it.
 
 import { h } from "preact";
 import { loggedIn } from "../api";
@@ -24,10 +24,10 @@ export abstract class AuthorView<P, S = object> extends View<P, S> {
   }
 }
 
-export class Author extends AuthorView<{ id: string }> {
+export class Author extends AuthorView<{ id: string; subject?: string }> {
   render() {
-    const { id } = this.props;
-    const name = this.authorName(id);
+    const { id, subject } = this.props;
+    const name = subject || this.authorName(id);
     return <span class="author">{name && <b>{name}</b>} {id !== ANONYMOUS && <code title="Accessor ID of the token">{id}</code>}</span>;
   }
 }

@@ -81,7 +81,7 @@ export class FolderHistory extends View<{ folder: string }, { deletedOnly?: bool
           cells={(one) => [
             [<a href={keyAddress(one.Key) + "?history"}>{one.Key}</a>, " ", one.Deleted && <span class="badge critical">deleted</span>],
             timeOf(one),
-            ...(hasAuthors ? [one.Author ? <Author id={one.Author} /> : <span class="soft">unknown</span>] : []),
+            ...(hasAuthors ? [one.Author ? <Author id={one.Author} subject={one.Subject} /> : <span class="soft">unknown</span>] : []),
             one.Index,
           ]}
         />

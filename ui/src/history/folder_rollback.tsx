@@ -151,7 +151,7 @@ export class FolderRollback extends AuthorView<Props, State> {
 
   private point([first, ...others]: Version[]): [string, string] {
     const what = `${others.length ? plural(others.length + 1, "key") : first.Key.slice(this.props.folder.length) || first.Key} ${[first, ...others].every(({ Deleted }) => Deleted) ? "deleted" : "changed"}`;
-    const by = first.Author ? ` by ${this.authorName(first.Author) || first.Author.slice(0, 8)}` : "";
+    const by = first.Author ? ` by ${first.Subject || this.authorName(first.Author) || first.Author.slice(0, 8)}` : "";
     return [String(first.Index), `Before index ${first.Index}, ${timeOf(first)}: ${what}${by}`];
   }
 

@@ -68,7 +68,7 @@ export class KeyHistory extends View<{ name: string }, State> {
           <span class="gap" />
           {writable && i > 0 && !version.Deleted && <button onClick={() => this.setState({ rollback: { current: versions[0], target: version } })}>Roll back to this</button>}
         </div>
-        {version.Author && <p class="soft">{version.Deleted ? "Deleted" : "Written"} by <Author id={version.Author} /></p>}
+        {version.Author && <p class="soft">{version.Deleted ? "Deleted" : "Written"} by <Author id={version.Author} subject={version.Subject} /></p>}
         {change(versions[i + 1], version)}
       </li>
     );

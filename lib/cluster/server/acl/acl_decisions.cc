@@ -18,6 +18,7 @@
 #include "lib/foundation/env/random.h"
 #include "lib/model/acl/acl.h"
 #include "lib/model/acl/policy_templates.h"
+#include "lib/model/acl/subject.h"
 
 namespace discovery::server {
 namespace {
@@ -171,6 +172,7 @@ Status check_unchanged(AclToken& token, const AclToken& before) {
   if (token.auth_method.empty()) token.auth_method = before.auth_method;
   if (token.auth_method != before.auth_method)
     return invalid_argument("Cannot change AuthMethod of " + token.accessor);
+  model::set_login_subject(token, model::login_subject(before));
   const bool same_end = token.expires_at.empty() ||
                         base::parse_timestamp(token.expires_at) == base::parse_timestamp(before.expires_at);
   if (token.ttl != Duration::zero() || !same_end)

@@ -11,6 +11,7 @@
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/foundation/env/random.h"
 #include "lib/model/acl/acl.h"
+#include "lib/model/acl/subject.h"
 
 namespace discovery::server {
 namespace {
@@ -125,6 +126,7 @@ Async<model::Outcome> Logins::make_token(const model::AuthMethod& method, std::s
   token->description = std::move(description);
   token->local = method.token_locality != "global";
   token->auth_method = method.name;
+  model::set_login_subject(*token, who.subject);
   token->ttl = method.max_token_ttl;
   const auto find_role = [&](const std::string& role) {
     const auto found = state::find_acl_by_name<model::AclRole>(state, role);

@@ -22,6 +22,7 @@
 #include "lib/frontend/http/v1/routes.h"
 #include "lib/frontend/http/write.h"
 #include "lib/model/acl/policy_templates.h"
+#include "lib/model/acl/subject.h"
 
 namespace discovery::http::v1 {
 namespace {
@@ -30,6 +31,15 @@ using model::AclChange;
 using model::AclKind;
 using model::AclRecord;
 using model::AclRecords;
+
+/// A record as Consul shows it: a token's description does not have the subject of its login.
+AclRecord without_subject(const AclRecord& record) {
+  const auto* token = std::get_if<model::AclTokenPtr>(&record);
+  if (token == nullptr || model::login_subject(**token).empty()) return record;
+  auto shown = std::make_shared<model::AclToken>(**token);
+  model::set_login_subject(*shown, {});
+  return model::AclTokenPtr(std::move(shown));
+}
 
 /// How messages speak of a kind of records.
 struct Wording {
@@ -60,14 +70,14 @@ void render_list(std::string& out, const model::Value& value, codec::JsonStyle s
   if (const auto* records = std::get_if<AclRecords>(&value)) {
     for (const AclRecord& record : *records) {
       writer.element();
-      std::visit([&](const auto& one) { writer.value(model::row_of(*one)); }, record);
+      std::visit([&](const auto& one) { writer.value(model::row_of(*one)); }, without_subject(record));
     }
   }
   writer.end_array();
 }
 
 std::string to_json(const AclRecord& record, codec::JsonStyle style) {
-  return std::visit([&](const auto& one) { return codec::to_json(*one, style); }, record);
+  return std::visit([&](const auto& one) { return codec::to_json(*one, style); }, without_subject(record));
 }
 
 void render_one(std::string& out, const model::Value& value, codec::JsonStyle style) {
@@ -136,7 +146,7 @@ void write_expanded(codec::JsonWriter& writer, const AclRecords& records, const 
     writer.end_array();
   };
   writer.begin_object();
-  describe(writer, *std::get<model::AclTokenPtr>(records.front()));
+  describe(writer, *std::get<model::AclTokenPtr>(without_subject(records.front())));
   write_all("ExpandedPolicies", model::AclPolicyPtr());
   write_all("ExpandedRoles", model::AclRolePtr());
   writer.key("NamespaceDefaultPolicyIDs");
