@@ -22,7 +22,8 @@ std::shared_ptr<const std::vector<KvVersion>> to_kv_versions(const model::Value&
   for (const model::KeyVersion& row : std::get<model::KeyVersions>(value)) {
     versions->push_back({std::string(row.entry->key()), std::string(row.entry->value()), row.entry->flags(),
                          row.deleted, row.index(), known_time(row.time), row.replaced_index,
-                         known_time(row.replaced_time), row.author.str()});
+                         known_time(row.replaced_time),
+                         std::string(model::VersionAuthor::parse(row.author.view()).accessor)});
   }
   return versions;
 }
