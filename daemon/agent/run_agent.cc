@@ -161,6 +161,7 @@ class AgentProcess {
       files.max_bytes = running_.log_rotate_bytes;
       if (running_.log_rotate_duration > Duration::zero()) files.max_age = running_.log_rotate_duration;
       files.max_files = running_.log_rotate_max_files;
+      if (!running_.data_dir.empty()) files.raft_directory = running_.data_dir + "/raft";
       if (Status opened = log_->open(std::move(files)); !opened.ok()) return opened;
     }
     if (!running_.enable_syslog) return {};

@@ -74,19 +74,22 @@ Status LogFile::begin() {
   return {};
 }
 
-/// Closes the file if another program has moved or deleted it.
-void LogFile::follow_path() {
+bool LogFile::follow_path() {
   struct stat named {};
   struct stat open {};
-  if (file_.number < 0 || ::fstat(file_.number, &open) != 0 || !S_ISREG(open.st_mode)) return;
+  if (file_.number < 0 || ::fstat(file_.number, &open) != 0 || !S_ISREG(open.st_mode)) return false;
   written_ = open.st_size;
   const bool gone = ::stat(current_.c_str(), &named) != 0;
-  if (gone ? errno != ENOENT : named.st_ino == open.st_ino && named.st_dev == open.st_dev) return;
+  if (gone ? errno != ENOENT : named.st_ino == open.st_ino && named.st_dev == open.st_dev) return false;
   file_ = Descriptor();
-  written_ = 0;
+  written_ = exempt_ = 0;
+  ++generation_;
+  return true;
 }
 
 void LogFile::rotate() {
+  exempt_ = 0;
+  ++generation_;
   std::error_code ignored;  // the log then continues in the same file
   // A link, device or pipe stays open: the reader of a pipe would take its closing for the end.
   if (!fs::is_regular_file(fs::symlink_status(current_, ignored))) return;
@@ -98,12 +101,16 @@ void LogFile::rotate() {
 
 Status LogFile::append(std::string_view& lines) {
   follow_path();
-  const bool full = options_.max_bytes > 0 && written_ >= options_.max_bytes;
+  const bool full = options_.max_bytes > 0 && written_ - exempt_ >= options_.max_bytes;
   const bool due = full || options_.clock() - begun_ >= options_.max_age;
   // An empty file is kept: on a full disk, a series of them would displace all that have content.
   if (due && written_ == 0) begun_ = options_.clock();
   if (due && written_ > 0) rotate();
   if (Status status = file_.number < 0 ? begin() : Status(); !status.ok()) return status;
+  if (!disk_.has_room(file_.number, lines.size())) {
+    return {Code::kUnavailable,
+            "cannot write the log file " + current_ + ": the remaining disk space is reserved for Raft"};
+  }
   std::size_t done = 0;
   Status status;
   while (done < lines.size() && status.ok()) {

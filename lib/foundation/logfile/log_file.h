@@ -10,6 +10,8 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
+#include "lib/foundation/logfile/raft_reserve.h"
+
 namespace discovery {
 
 /// The log in files that take turns, with Consul's names and rules
@@ -28,8 +30,9 @@ class LogFile {
     Duration max_age = std::chrono::hours(24);
     int max_files = 0;  ///< older ones go when a new one is begun; 0: none does, less: all
     Clock clock = [] { return std::chrono::system_clock::now(); };
-    unsigned mode = 0640;  ///< of new files
-    bool waits = true;     ///< for the reader of a pipe; otherwise a full pipe is an error
+    unsigned mode = 0640;          ///< of new files
+    bool waits = true;             ///< for the reader of a pipe; otherwise a full pipe is an error
+    std::string raft_directory{};  ///< on its disk, writing fails before it takes the space that Raft needs
   };
 
   /// Removes old files and appends to the active one. kPermissionDenied, kUnavailable, naming the file.
@@ -41,6 +44,12 @@ class LogFile {
   Status append(std::string_view& lines);
   /// Appends a line, which is lost if it cannot be written.
   void write(std::string_view line) { (void)append(line); }
+  /// Closes the file if another program has moved or deleted it, and returns whether it did.
+  bool follow_path();
+  /// So many more bytes of the current file do not count toward `max_bytes`.
+  void exempt(std::size_t bytes) { exempt_ += static_cast<std::int64_t>(bytes); }
+  /// Grows whenever a new file is due, even for a pipe, which gets none.
+  std::uint64_t generation() const noexcept { return generation_; }
   /// The file that is being written.
   const std::string& current() const noexcept { return current_; }
 
@@ -59,18 +68,19 @@ class LogFile {
 
   explicit LogFile(Options options);
   Status begin();
-  void follow_path();
   void rotate();
   Status failure(std::string_view action, int error) const;
   void prune() const;
 
   Options options_;
+  RaftDisk disk_{options_.raft_directory};
   std::string prefix_;     // of the files' names, up to the number
   std::string extension_;  // with its dot
   std::string current_;
   Descriptor file_;
   std::chrono::system_clock::time_point begun_{};
-  std::int64_t written_ = 0;
+  std::int64_t written_ = 0, exempt_ = 0;
+  std::uint64_t generation_ = 0;
 };
 
 }  // namespace discovery
