@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/foundation/logfile/raft_reserve.h"
+
 namespace discovery::node {
 namespace {
 
@@ -25,13 +27,11 @@ std::unique_ptr<BackupStore> make_backup_store(env::Env& env, const agent::Confi
   return make_bucket_store(env, std::move(settings), s3.key_prefix, names, cloud::Variables::of_process());
 }
 
-/// The space that backups leave free. Raft needs room for its next snapshot, a log of that size and a
-/// restore, and for growth until old backups have given way.
+/// The space that backups leave free.
 std::uint64_t backup_reserve(const BackupDisk& disk, std::uint64_t archive_bytes) {
-  constexpr std::uint64_t kMaxGrowth = std::uint64_t{1} << 30, kFileOverhead = std::uint64_t{64} << 10;
-  constexpr std::uint64_t kMinGrowth = std::uint64_t{32} << 20;
-  const std::uint64_t growth = std::min({kMinGrowth + 10 * archive_bytes, disk.total_bytes / 4, kMaxGrowth});
-  return disk.holds_raft ? 3 * archive_bytes + growth : kFileOverhead;
+  constexpr std::uint64_t kFileOverhead = std::uint64_t{64} << 10;
+  const RaftReserve reserve = raft_reserve(disk.total_bytes, archive_bytes);
+  return disk.holds_raft ? reserve.working + reserve.growth : kFileOverhead;
 }
 
 }  // namespace
