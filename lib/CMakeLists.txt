@@ -68,7 +68,7 @@ discovery_module(foundation/filter DEPENDS base codec)
 # The rest of lib/model: what only an agent evaluates.
 discovery_module(model NAME rules BACKEND FOLDERS acl commands config log mesh patterns queries DEPENDS base codec filter hcl model)
 
-discovery_module(audit BACKEND DEPENDS base codec hcl logfile model rules)
+discovery_module(audit BACKEND DEPENDS base codec hcl logfile model rules tls)
 
 discovery_module(cluster/raft DEPENDS base codec deflate env)
 discovery_module(cluster/gossip BACKEND DEPENDS base codec deflate env filter model nettle raft tls)

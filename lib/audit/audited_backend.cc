@@ -53,9 +53,15 @@ Async<model::SessionPtr> AuditedBackend::renew_session(std::string id, Call call
 
 std::unique_ptr<model::WatchHandle> AuditedBackend::watch(model::Query query, model::Read read,
                                                           model::Sink& sink) {
-  if (origin_.log == nullptr) return inner_.watch(std::move(query), std::move(read), sink);
-  auto watch = std::make_unique<AuditedWatch>(begin_read(query, read.call), sink);
-  watch->hold(inner_.watch(std::move(query), std::move(read), *watch));
+  std::shared_ptr<Entry> entry = origin_.log != nullptr ? begin_read(query, read.call) : nullptr;
+  return recorded_watch(std::move(entry), inner_, std::move(query), std::move(read), sink);
+}
+
+std::unique_ptr<model::WatchHandle> recorded_watch(std::shared_ptr<Entry> entry, model::Backend& backend,
+                                                   model::Query query, model::Read read, model::Sink& sink) {
+  if (!entry) return backend.watch(std::move(query), std::move(read), sink);
+  auto watch = std::make_unique<AuditedWatch>(std::move(entry), sink);
+  watch->hold(backend.watch(std::move(query), std::move(read), *watch));
   return watch;
 }
 

@@ -27,4 +27,9 @@ class AuditedBackend final : public model::Backend {
   const Origin origin_;
 };
 
+/// Backend::watch(). Unless `entry` is null, it records the first answer of a watch of secrets, or the first
+/// refusal.
+std::unique_ptr<model::WatchHandle> recorded_watch(std::shared_ptr<Entry> entry, model::Backend& backend,
+                                                   model::Query query, model::Read read, model::Sink& sink);
+
 }  // namespace discovery::audit

@@ -3,15 +3,13 @@
 #include <new>
 #include <variant>
 
+#include "lib/audit/grants.h"
 #include "lib/foundation/base/reason.h"
 #include "lib/model/acl/acl.h"
 #include "lib/model/acl/explain.h"
 
 namespace discovery::audit {
 namespace {
-
-/// Bounds the line that a caller without any permission can cause.
-constexpr std::size_t kMaxRefusedChanges = 128;
 
 bool is_refusal(const Status& status) {
   return acl::is_denial(status) && base::reason_of(status) != base::Reason::kAclsDisabled;
@@ -25,7 +23,9 @@ Entry::Entry(const Origin& origin, std::optional<std::string> token, std::string
       event_{.interface = origin.interface,
              .source = std::string(origin.source),
              .request = std::string(origin.request),
-             .datacenter = std::move(datacenter)} {}
+             .datacenter = std::move(datacenter)} {
+  shorten(event_);
+}
 
 Entry::~Entry() { finish_as("unknown", {}); }
 
@@ -38,6 +38,21 @@ void Entry::describe(model::Activity activity) {
   if (!event_.activity.routine && !event_.activity.operation.empty()) identify();
 }
 
+std::shared_ptr<Entry> Entry::sibling(model::Activity activity) const {
+  auto entry = std::make_shared<Entry>(Origin{log_.get(), event_.interface, event_.source, event_.request},
+                                       token_, event_.datacenter);
+  entry->describe(std::move(activity));
+  return entry;
+}
+
+void Entry::disown() {
+  event_.interface = "agent";
+  token_.reset();
+  caller_.reset();
+}
+
+void Entry::note_certificate(const std::string& certificate) { describe_certificate(certificate, event_); }
+
 void Entry::finish_as(std::string_view result, std::string error) {
   if (std::exchange(finished_, true)) return;
   model::Activity& activity = event_.activity;
@@ -46,8 +61,6 @@ void Entry::finish_as(std::string_view result, std::string error) {
     if (activity.operation.empty()) activity.operation = "read";
     if (activity.may_name_secret && result != "ok" && !activity.target.empty())
       activity.target = model::abbreviated(activity.target);
-    if ((result == "denied" || result == "failed") && activity.changes.size() > kMaxRefusedChanges)
-      activity.changes.resize(kMaxRefusedChanges);
     event_.result = result;
     event_.error = std::move(error);
     identify();
@@ -96,11 +109,10 @@ void Entry::finish(const Result<model::Outcome>& outcome) {
   if (event_.activity.makes_id) event_.id = outcome->id.str();
   const auto* records =
       outcome->details ? std::get_if<model::AclRecords>(&outcome->details->value()) : nullptr;
-  if (records != nullptr && !records->empty()) {
-    event_.id = model::id_of(records->front());
-    if (const auto* token = std::get_if<model::AclTokenPtr>(&records->front()))
-      event_.description = (*token)->description;
-  }
+  if (records != nullptr && !records->empty()) describe_grants(records->front(), event_);
+  const auto* chain = outcome->details ? std::get_if<model::Names>(&outcome->details->value()) : nullptr;
+  if (chain != nullptr && !chain->empty() && event_.activity.operation.starts_with("ca.sign"))
+    note_certificate(chain->front());
   finish_as("ok", {});
 }
 

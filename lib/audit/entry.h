@@ -39,6 +39,12 @@ class Entry {
   void describe(model::Activity activity);
   /// What is known of the request. A read that was not described may be given a target.
   model::Activity& activity() { return event_.activity; }
+  /// A new entry with the same origin and token, for one of several things that a request does.
+  std::shared_ptr<Entry> sibling(model::Activity activity) const;
+  /// Marks it as something that the agent does without a caller, such as a reload after a signal.
+  void disown();
+  /// Names the identity in a PEM certificate that the request has issued.
+  void note_certificate(const std::string& certificate);
   bool finished() const { return finished_; }
 
   void finish(const Status& status);
@@ -58,7 +64,7 @@ class Entry {
   bool refuse_transaction(const model::SharedAnswer* details);
 
   const std::shared_ptr<Log> log_;
-  const std::optional<std::string> token_;
+  std::optional<std::string> token_;
   std::shared_ptr<Log::Caller> caller_;
   Event event_;
   bool finished_ = false;

@@ -10,6 +10,17 @@ namespace {
 constexpr std::string_view kUnknownAccessor = "unknown";
 constexpr std::size_t kUsualLineBytes = 512;
 
+bool was_refused(const Event& event) { return event.result == "denied" || event.result == "failed"; }
+
+/// Whether it counts as a refusal if the caller has no valid token. These need no permission; nor does
+/// destroying a session that does not exist, which has the same result as destroying one that does.
+bool had_no_effect(const Event& event) {
+  const std::string& operation = event.activity.operation;
+  return was_refused(event) || event.result == "conflict" || operation.ends_with(".list") ||
+         operation == "query.read" || operation == "acl.login.begin" || operation == "session.delete" ||
+         (operation == "txn" && event.activity.changes.empty());
+}
+
 }  // namespace
 
 struct Log::Caller {
@@ -17,6 +28,8 @@ struct Log::Caller {
   std::string accessor{kUnknownAccessor};  ///< constant once it is not pending
   std::stop_token revoked{};
   std::vector<Event> waiting{};
+  std::string subject{};
+  acl::Share share = acl::Share::kOpenHalf;
 };
 
 Result<std::shared_ptr<Log>> Log::open(const LogFile::Options& file, Parts parts) {
@@ -36,7 +49,9 @@ Result<std::shared_ptr<Log>> Log::open(const LogFile::Options& file, Parts parts
 Log::Log(LogFile file, std::int64_t max_file_bytes, Parts parts)
     : parts_(std::move(parts)),
       writer_(std::move(file), max_file_bytes, parts_.log,
-              [this](std::uint64_t lost) { return gap_line(lost); }) {}
+              [this](Writer::Note note, std::uint64_t lines) { return note_line(note, lines); }) {
+  writer_.add(own_line("audit.start"));
+}
 
 std::shared_ptr<Log::Caller> Log::identify(const std::string& token) {
   if (!parts_.identify) return nullptr;
@@ -52,56 +67,73 @@ std::shared_ptr<Log::Caller> Log::identify(const std::string& token) {
   }
   callers_.insert_or_assign(token, caller);
   lock.unlock();
-  parts_.identify(token, [self = shared_from_this(), token, caller](const Result<acl::IdentityPtr>& who) {
+  parts_.identify(token, [self = shared_from_this(), token, caller](const Result<Identified>& who) {
     self->resolve(token, caller, who);
   });
   return caller;
 }
 
 void Log::resolve(const std::string& token, const std::shared_ptr<Caller>& caller,
-                  const Result<acl::IdentityPtr>& who) {
-  const bool known = who.ok() && (!*who || (*who)->accessor != acl::kDownPolicyAccessor);
+                  const Result<Identified>& who) {
+  const acl::IdentityPtr identity = who.ok() ? who->identity : nullptr;
+  const bool known = who.ok() && (!identity || identity->accessor != acl::kDownPolicyAccessor);
   // The lines are written under the lock, so that no later one of this caller overtakes them.
   const std::lock_guard lock(mutex_);
   if (!std::exchange(caller->pending, false)) return;
-  if (known) caller->accessor = *who ? (*who)->accessor : "";
-  if (known && *who) caller->revoked = (*who)->revoked;
+  if (known) {
+    caller->accessor = identity ? identity->accessor : "";
+    caller->subject = who->subject;
+    caller->share = acl::share_for(identity);
+    if (identity) caller->revoked = identity->revoked;
+  }
   // Without ACLs nothing would revoke the entry when they are enabled.
-  if (!known || !*who) callers_.erase(token);
+  if (!known || !identity) callers_.erase(token);
   waiting_ -= caller->waiting.size();
-  for (const Event& event : std::exchange(caller->waiting, {})) write(event, caller->accessor);
+  for (Event& event : std::exchange(caller->waiting, {})) write(event, *caller);
 }
 
 void Log::record(const std::shared_ptr<Caller>& caller, Event event) {
+  if (was_refused(event)) shorten(event);
   std::unique_lock lock(mutex_);
   if (closed_) return;
   event.time = parts_.clock.wall();
   const bool pending = caller && caller->pending;
-  if (pending && waiting_ < kMaxWaitingEvents) {
+  if (pending && waiting_ < (was_refused(event) ? kMaxWaitingEvents / 2 : kMaxWaitingEvents)) {
     caller->waiting.push_back(std::move(event));
     ++waiting_;
     return;
   }
   lock.unlock();
-  write(event, pending ? kUnknownAccessor : caller ? std::string_view(caller->accessor) : "");
+  if (pending) return write(event, Caller());
+  if (caller) return write(event, *caller);
+  write(event, {.accessor = "", .share = parts_.identify ? acl::Share::kOpenHalf : acl::Share::kWhole});
 }
 
-void Log::write(const Event& event, std::string_view accessor) {
+void Log::write(Event& event, const Caller& caller) {
+  const bool is_refusal = caller.share == acl::Share::kWhole ? was_refused(event) : had_no_effect(event);
+  if (is_refusal && !was_refused(event)) shorten(event);
   std::string line;
   line.reserve(kUsualLineBytes);
-  append_line(line, event, parts_.node, accessor);
-  writer_.add(line);
+  append_line(line, event, parts_.node, caller.accessor, caller.subject);
+  is_refusal ? writer_.add_refusal(line, caller.share) : writer_.add(line);
 }
 
-std::string Log::gap_line(std::uint64_t lost) const {
+std::string Log::own_line(std::string operation, std::string target, std::string_view result) const {
   std::string line;
   append_line(line,
               {.time = parts_.clock.wall(),
                .interface = "agent",
-               .activity = {"audit.gap", std::to_string(lost) + " lines were lost"},
-               .result = "failed"},
+               .activity = {std::move(operation), std::move(target)},
+               .result = result},
               parts_.node, "");
   return line;
+}
+
+std::string Log::note_line(Writer::Note note, std::uint64_t lines) const {
+  if (note == Writer::Note::kReopened) return own_line("audit.reopen");
+  if (note == Writer::Note::kGap)
+    return own_line("audit.gap", std::to_string(lines) + " lines were lost", "failed");
+  return own_line("audit.suppressed", std::to_string(lines) + " refusals were only counted");
 }
 
 void Log::detach() {
@@ -115,10 +147,10 @@ void Log::close() {
     detached_ = closed_ = true;
     for (const auto& [token, caller] : std::exchange(callers_, {})) {
       caller->pending = false;
-      for (const Event& event : std::exchange(caller->waiting, {})) write(event, caller->accessor);
+      for (Event& event : std::exchange(caller->waiting, {})) write(event, *caller);
     }
   }
-  writer_.stop();
+  writer_.stop(own_line("audit.stop"));
 }
 
 }  // namespace discovery::audit

@@ -27,8 +27,12 @@ class Log : public std::enable_shared_from_this<Log> {
   /// Events that wait for the lookup of their token. Further ones are written with the accessor "unknown".
   static constexpr std::size_t kMaxWaitingEvents = 16'384;
 
-  /// Looks a token up, and may complete on any thread. A null identity means that ACLs are disabled.
-  using Identify = std::function<void(const std::string& token, Async<acl::IdentityPtr>::Callback done)>;
+  struct Identified {
+    acl::IdentityPtr identity;  ///< null: ACLs are disabled
+    std::string subject{};      ///< that the token's login has verified
+  };
+  /// Looks a token up, and may complete on any thread.
+  using Identify = std::function<void(const std::string& token, Async<Identified>::Callback done)>;
   struct Parts {
     Clock& clock;
     LogSink& log;
@@ -58,9 +62,10 @@ class Log : public std::enable_shared_from_this<Log> {
 
  private:
   void resolve(const std::string& token, const std::shared_ptr<Caller>& caller,
-               const Result<acl::IdentityPtr>& who);
-  void write(const Event& event, std::string_view accessor);
-  std::string gap_line(std::uint64_t lost) const;
+               const Result<Identified>& who);
+  void write(Event& event, const Caller& caller);
+  std::string own_line(std::string operation, std::string target = {}, std::string_view result = "ok") const;
+  std::string note_line(Writer::Note note, std::uint64_t lines) const;
 
   const Parts parts_;
   std::mutex mutex_;  ///< guards these members and those of each Caller

@@ -1,6 +1,8 @@
 #pragma once
 
 #include <memory>
+#include <optional>
+#include <string>
 
 #include <discovery/status.h>
 
@@ -35,7 +37,10 @@ class AuditTrail {
   Status health() const { return log_ ? log_->counters().failure : Status(); }
 
  private:
-  void identify(const std::string& token, Async<acl::IdentityPtr>::Callback done);
+  void identify(const std::string& token, Async<audit::Log::Identified>::Callback done);
+  /// Empty if the token has none; nothing if the token could not be read.
+  void read_subject(const std::string& token, Consistency consistency,
+                    UniqueFunction<void(std::optional<std::string>)> done);
   void collect(metrics::Registry& metrics);
 
   env::Env& env_;

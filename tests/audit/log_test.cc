@@ -20,6 +20,7 @@
 
 #include "lib/audit/entry.h"
 #include "lib/audit/sink.h"
+#include "lib/foundation/base/strings.h"
 #include "tests/support/temporary_directory.h"
 
 namespace discovery::audit {
@@ -91,6 +92,30 @@ TEST_CASE("no text can add a line or a control character", "[audit]") {
   }
 }
 
+TEST_CASE("every line is bounded, and a write loses none of its changes", "[audit]") {
+  for (const char filler : {'x', '<', '\xff', '\x01'}) {
+    const std::string text(100'000, filler);
+    Event event{
+        .request = text, .datacenter = text, .activity = {"txn", text}, .description = text, .holder = text};
+    event.activity.changes.assign(128, {"kv.set", text});
+    std::string lines;
+    append_line(lines, event, "n1", acl::kAnonymous, text.substr(0, 256));
+    lines.pop_back();
+    std::size_t changes = 0;
+    for (const std::string_view line : base::split(lines, '\n')) {
+      CHECK(line.size() < kMaxLineBytes);
+      changes += hcl::parse_json(line)->find("changes")->as_list()->size();
+    }
+    CHECK(changes == 128);
+
+    event.description = event.holder = lines = "";
+    shorten(event);
+    append_line(lines, event, "n1", acl::kAnonymous, text.substr(0, 256));
+    CHECK(lines.size() <= kMaxShortLineBytes);
+    CHECK(event.omitted == 124);
+  }
+}
+
 TEST_CASE("a sink is read in HCL and JSON, and an invalid setting is refused by name", "[audit]") {
   const auto file = sink_of(R"(sink "My sink" { type = "file" format = "json" path = "a/b.json" mode = "0640"
       delivery_guarantee = "best-effort" rotate_duration = "2h" rotate_max_files = 15 rotate_bytes = 1024 })");
@@ -114,7 +139,7 @@ TEST_CASE("events wait for their token's lookup, and none is lost at the end", "
   const test::TemporaryDirectory directory;
   const std::string path = directory.write("audit.json", R"({"target":"torn"})");
   QuietHost host;
-  std::vector<Async<acl::IdentityPtr>::Callback> lookups;
+  std::vector<Async<Log::Identified>::Callback> lookups;
   const auto identify = [&](const std::string& /*token*/, auto done) { lookups.push_back(std::move(done)); };
   const std::shared_ptr<Log> log = *Log::open({path}, {host, host, "n1", identify});
   const auto start = [&](const char* token, const char* key) {
@@ -125,17 +150,17 @@ TEST_CASE("events wait for their token's lookup, and none is lost at the end", "
   start("slow", "c")->finish(Status(Code::kConflict, ""));
   REQUIRE(lookups.size() == 2);
   std::stop_source revocation;
-  lookups[0](std::make_shared<const acl::Identity>(
-      acl::Identity{.accessor = "A", .rights = nullptr, .revoked = revocation.get_token()}));
+  lookups[0](Log::Identified{std::make_shared<const acl::Identity>(
+      acl::Identity{.accessor = "A", .rights = nullptr, .revoked = revocation.get_token()})});
   start("alice", "dropped");
   CHECK(lookups.size() == 2);
   revocation.request_stop();
   start("alice", "e")->finish(Status(Code::kUnauthenticated, "ACL not found"));
   lookups.at(2)(Status(Code::kUnauthenticated, "ACL not found"));
   log->close();
-  CHECK(read_fields(path, {"accessor", "target", "result"}) == Lines{" torn ", "A a ok", "A b unknown",
-                                                                     "A dropped unknown", "unknown e denied",
-                                                                     "unknown c conflict"});
+  CHECK(read_fields(path, {"accessor", "target", "result"}) ==
+        Lines{" torn ", "  ok", "A a ok", "A b unknown", "A dropped unknown", "unknown e denied",
+              "unknown c conflict", "  ok"});
 }
 
 TEST_CASE("a sink that takes nothing blocks no caller, and each lost line is counted", "[audit]") {
@@ -145,7 +170,7 @@ TEST_CASE("a sink that takes nothing blocks no caller, and each lost line is cou
   const int reader = ::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC);
   QuietHost host;
   Writer writer(*LogFile::open({.path = path, .waits = false}), 0, host,
-                [](std::uint64_t lost) { return "gap " + std::to_string(lost) + "\n"; });
+                [](Writer::Note, std::uint64_t lost) { return "gap " + std::to_string(lost) + "\n"; });
   const std::string line = std::string(99'999, 'x') + "\n";
   const std::size_t lines = 2 * Writer::kMaxBacklogBytes / line.size();
   for (std::size_t count = 0; count < lines; ++count) writer.add(line);
@@ -179,12 +204,13 @@ TEST_CASE("calls of the C++ API are recorded", "[audit]") {
     REQUIRE((*agent)->save_snapshot().get().ok());
   }
   CHECK(read_fields(path, {"interface", "operation", "target", "result"}) ==
-        Lines{"cpp history.policy.set  ok", "cpp kv.set a ok", "cpp kv.set b denied", "cpp read a denied",
-              "cpp agent.service.register web ok", "cpp agent.service.maintenance.enable web ok",
-              "cpp agent.service.deregister web ok", "cpp snapshot.save  ok"});
+        Lines{"agent audit.start  ok", "cpp history.policy.set  ok", "cpp kv.set a ok", "cpp kv.set b denied",
+              "cpp read a denied", "cpp agent.service.register web ok",
+              "cpp agent.service.maintenance.enable web ok", "cpp agent.service.deregister web ok",
+              "cpp snapshot.save  ok", "agent audit.stop  ok"});
   const Lines accessors = read_fields(path, {"accessor"});
-  CHECK(std::count(accessors.begin(), accessors.end(), accessors.front()) == 6);
-  CHECK(accessors.at(2) == acl::kAnonymous);
+  CHECK(std::count(accessors.begin(), accessors.end(), accessors.at(1)) == 6);
+  CHECK(accessors.at(3) == acl::kAnonymous);
 }
 
 }  // namespace

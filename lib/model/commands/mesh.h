@@ -16,6 +16,20 @@
 
 namespace discovery::model::commands {
 
+/// What a source of an intention may do; "http" stands for rules about requests.
+inline Activity::Change intention_grant(const Part& source, std::string_view name,
+                                        const std::string& destination) {
+  const std::string_view action = source.text("Action"), peer = source.text("Peer");
+  return {action == "allow"  ? "intention.allow"
+          : action == "deny" ? "intention.deny"
+                             : "intention.http",
+          std::string(peer)
+              .append(peer.empty() ? "" : "/")
+              .append(name)
+              .append(" -> ")
+              .append(destination, 0, 256)};
+}
+
 template <>
 struct Traits<ConfigEntryCommand> : Administrative, ValidatedWithState, NeverStamped {
   static Status permit(const ConfigEntryCommand& command, const WriteCheck& check) {
@@ -23,8 +37,10 @@ struct Traits<ConfigEntryCommand> : Administrative, ValidatedWithState, NeverSta
   }
   static Activity activity(const ConfigEntryCommand& command) {
     const bool deletes = command.verb == ConfigVerb::kDelete || command.verb == ConfigVerb::kDeleteIfIndex;
-    return {deletes ? "config.delete" : "config.set",
-            std::string(command.entry->kind->name) + "/" + command.entry->name};
+    Activity result{deletes ? "config.delete" : "config.set",
+                    std::string(command.entry->kind->name) + "/" + command.entry->name};
+    if (!deletes) result.changes = grants(*command.entry);
+    return result;
   }
   static Feature feature(const ConfigEntryCommand& command) {
     if (const Feature found = gateway_feature(*command.entry); found.level > 0) return found;
@@ -42,6 +58,22 @@ struct Traits<ConfigEntryCommand> : Administrative, ValidatedWithState, NeverSta
   static constexpr Feature kFileCertificates{5, "file-system-certificate entries"};
   static constexpr Feature kGatewayLimits{5, "limits of API gateways"};
 
+  /// Repeated names are cut, so that the result is not much larger than the request.
+  static std::vector<Activity::Change> grants(const ConfigEntry& entry) {
+    std::vector<Activity::Change> all;
+    if (entry.kind->name == kServiceIntentions) {
+      for (const Part& source : entry.root().records("Sources"))
+        all.push_back(intention_grant(source, source.text("Name"), entry.name));
+    }
+    if (entry.kind->name != kExportedServices) return all;
+    for (const Part& service : entry.root().records("Services")) {
+      for (const Part& consumer : service.records("Consumers"))
+        all.push_back(
+            {"grant.export",
+             std::string(consumer.text("Peer")).append(" -> ").append(service.text("Name").substr(0, 256))});
+    }
+    return all;
+  }
   static Feature listener_feature(const Part& listener) {
     if (listener.has("MaxRequestHeadersKB")) return kGatewayLimits;
     return first_feature(listener.record("TLS").records("Certificates"), [](const Part& certificate) {
@@ -71,9 +103,14 @@ struct Traits<IntentionCommand>
   static Activity activity(const IntentionCommand& command) {
     const IntentionChange& change = *command.change;
     const bool deletes = change.verb == IntentionVerb::kDelete || change.verb == IntentionVerb::kDeleteAll;
-    return {.operation = deletes ? "intention.delete" : "intention.set",
-            .target = change.destination.empty() ? change.id : change.source + " -> " + change.destination,
-            .makes_id = true};
+    Activity result{
+        .operation = deletes ? "intention.delete" : "intention.set",
+        .target = change.destination.empty() ? change.id : change.source + " -> " + change.destination,
+        .makes_id = true};
+    if (!deletes && !change.value.is_null())
+      result.changes = {
+          intention_grant(Part(source_shape(), &change.value), change.source, change.destination)};
+    return result;
   }
   static Status permit(const IntentionCommand& command, const WriteCheck& check) {
     const IntentionChange& change = *command.change;
