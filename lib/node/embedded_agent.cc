@@ -5,6 +5,7 @@
 #include "lib/agent/local/config.h"
 #include "lib/agent/stack/stack.h"
 #include "lib/agent/stack/stack_thread.h"
+#include "lib/audit/entry.h"
 #include "lib/foundation/env/log_tap.h"
 #include "lib/node/agent_stack.h"
 
@@ -42,8 +43,12 @@ EmbeddedAgent::~EmbeddedAgent() = default;
 
 void EmbeddedAgent::reload(AgentHost::Done done) {
   impl_->thread->post([done = std::move(done)](Stack& stack) {
-    static_cast<AgentStack&>(stack).control().reload({}).then(
-        [done](const Result<Unit>& result) { done(result.status()); });
+    auto& whole = static_cast<AgentStack&>(stack);
+    const std::shared_ptr<audit::Entry> entry = whole.begin_audit({"agent.reload"}, {});
+    if (entry) entry->disown();
+    audit::recorded(entry, whole.control().reload({})).then([done](const Result<Unit>& result) {
+      done(result.status());
+    });
   });
 }
 

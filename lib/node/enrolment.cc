@@ -160,7 +160,12 @@ void Admissions::accept(std::unique_ptr<env::Stream> stream) {
     const auto token = application.configures ? std::nullopt : std::optional(application.proof);
     const auto entry = std::make_shared<audit::Entry>(audit::Origin{parts_.audit, "rpc", source}, token);
     entry->describe({application.configures ? "agent.auto-config" : "agent.auto-encrypt", application.node});
-    return audit::recorded(entry, admit(application));
+    if (application.configures) entry->activity().changes.push_back({"grant.node", application.node});
+    const auto name_holder = [entry](rpc::Admission admission) {
+      entry->note_certificate(admission.certificate);
+      return admission;
+    };
+    return audit::recorded(entry, base::and_then<rpc::Admission>(admit(application), name_holder));
   };
   calls_.answer(std::move(stream), std::move(admit_recorded));
 }
