@@ -9,6 +9,7 @@ import datetime
 import json
 import os
 import pathlib
+import signal
 import subprocess
 import time
 import urllib.parse
@@ -121,6 +122,67 @@ def check_writes(leader):
     return secret
 
 
+def grants(row):
+    return [f"{change['operation']} {change['target']}" for change in row.get("changes", [])]
+
+
+def log_in(subject, claimed):
+    def encode(data):
+        return base64.urlsafe_b64encode(data).decode().rstrip("=")
+
+    command("openssl", "genrsa", "-out", "issuer.pem", "2048")
+    key = command("openssl", "pkey", "-pubout", "-in", "issuer.pem")
+    call(CLIENT, "acl/auth-method", {"Name": "sso", "Type": "jwt", "Config": {"JWTValidationPubKeys": [key]}})
+    call(CLIENT, "acl/role", {"Name": "writers", "Policies": [{"Name": "app"}]})
+    call(CLIENT, "acl/binding-rule", {"AuthMethod": "sso", "BindType": "role", "BindName": "writers"})
+    text = encode(b'{"alg":"RS256"}') + "." + encode(json.dumps({"sub": subject, "iat": int(time.time()), "exp": int(time.time()) + 600}).encode())
+    signature = subprocess.check_output(["openssl", "dgst", "-sha256", "-sign", "issuer.pem"], input=text.encode())
+    return ask("POST", "acl/login", {"AuthMethod": "sso", "BearerToken": f"{text}.{encode(signature)}", "Meta": {"user": claimed}}, "").value
+
+
+def check_subjects(leader):
+    forged = "\nverified subject: user-2"
+    token = log_in("user-1", forged)
+    secret, accessor = token["SecretID"], token["AccessorID"]
+    expect("the description is Consul's", "user-1" not in token["Description"])
+    expect("an update", call(CLIENT, f"acl/token/{accessor}", {**token, "Description": forged}))
+    expect("a write", call(CLIENT, "kv/app/personal", 1, token=secret))
+    expect("the logout", ask("POST", "acl/logout", token=secret).status, 200)
+    for name in ("client.audit", f"{leader}.audit"):
+        expect("the login's rights", grants(line(name, operation="acl.login", holder="user-1", id=accessor)), ["grant.role writers"])
+        line(name, target="app/personal", accessor=accessor, subject="user-1")
+        line(name, operation="acl.logout", subject="user-1")
+    version = call(CLIENT, "kv-history/versions/app/personal")[0]
+    expect("the author after the logout", (version["Author"], version["Subject"]), (accessor, "user-1"))
+    expect("the command shows the subject", "user-1" in cli("kv", "history", "app/personal"))
+
+
+def check_grants(leader):
+    token = call(CLIENT, "acl/token", {"Policies": [{"ID": "00000000-0000-0000-0000-000000000001"}]})
+    call(CLIENT, "connect/intentions/exact?source=a&destination=b", {"Action": "allow"})
+    call(CLIENT, "config", {"Kind": "service-intentions", "Name": "c", "Sources": [{"Name": "a", "Action": "deny"}]})
+    for name in ("client.audit", f"{leader}.audit"):
+        for wanted, granted in (({"target": token["AccessorID"]}, "grant.policy global-management"),
+                                ({"operation": "acl.policy.set", "result": "ok"}, 'grant.rule key_prefix "app/" { policy = "write" }'),
+                                ({"operation": "acl.role.set"}, "grant.policy app"),
+                                ({"operation": "acl.binding-rule.set", "holder": "sso"}, "grant.role writers"),
+                                ({"operation": "intention.set"}, "intention.allow a -> b"),
+                                ({"operation": "config.set"}, "intention.deny a -> c")):
+            expect(f"what {wanted} grants in {name}", grants(line(name, **wanted)), [granted])
+    expect("a certificate", any(row["target"].endswith("/svc/web") for row in lines(f"{leader}.audit", operation="ca.sign")))
+
+
+def check_streams():
+    """The second page shares the list of the first."""
+    for path, token in [("internal/ui/live?watch=1+tokens+-+", ROOT_TOKEN)] * 2 + [("watch?path=/v1/kv/watched", "")]:
+        connection = connect(CLIENT)
+        connection.request("GET", f"/v1/{path}", headers={"X-Consul-Token": token})
+        next(row for row in connection.getresponse() if b'"watch"' in row)
+        connection.close()
+    line(request="GET /v1/watch", target="watched", result="denied")
+    expect("pages", len(lines("client.audit", request="GET /v1/internal/ui/live", operation="acl.token.list", result="ok")), 2)
+
+
 def check_secrets(leader, secret):
     key = base64.b64encode(os.urandom(32)).decode()
     query = ask("POST", "query", {"Name": "q", "Service": {"Service": "web"}, "Token": secret}).value["ID"]
@@ -137,6 +199,10 @@ def check_secrets(leader, secret):
         ask(method, path, body)
         line(operation=operation, **({"result": "ok"} if operation == "agent.token" else {}))
     line(f"{leader}.audit", operation="snapshot.save", request="Snapshot", result="ok")
+    for path in (f"acl/token/{secret}/clone", f"acl/policy/{secret}", "acl/token", "acl/token/not-a-token"):
+        ask("PUT", path, {"AccessorID": secret, "Name": "n"})
+    for text in (secret, "not-a-token"):
+        expect(f"{text} is in the agent's log", text not in pathlib.Path("client.log").read_text())
     everything = "".join(path.read_text() for path in pathlib.Path().glob("*.audit"))
     for text in (ROOT_TOKEN, secret, "not-a-token", key, query, peering, VALUE, base64.b64encode(VALUE.encode()).decode()):
         expect(f"{text} is in a log", text not in everything)
@@ -147,7 +213,10 @@ def check_all_routes():
     start, expected = len(lines("client.audit")), []
     for pattern, methods in ROUTES:
         for method in methods:
-            status = attempt(CLIENT, method, pattern + "x" * pattern.endswith("/"), None, {"X-Consul-Token": "x"}).status
+            connection = connect(CLIENT)
+            connection.request(method, pattern + "x" * pattern.endswith("/"), headers={"X-Consul-Token": "x"})
+            status = connection.getresponse().status
+            connection.close()
             if status == 403 or (method != "GET" and pattern not in READS):
                 expected.append(f"{method} {pattern}")
     expect("most routes are recorded", len(expected) > 100)
@@ -210,6 +279,7 @@ def put_all(keys):
 
 def check_rotation():
     process = start_single("rotating", audited("rotated/audit.json", "rotate_bytes = 2000 rotate_max_files = 3"))
+    line("rotated/audit.json", operation="audit.start")
     put_all(range(200))
     line("rotated/audit.json", target="199")
     files = sorted(pathlib.Path("rotated").iterdir())
@@ -218,9 +288,12 @@ def check_rotation():
     expect("the latest lines", targets, list(range(targets[0], 200)))
     os.rename("rotated/audit.json", "moved.json")
     put_all(["last"])
+    process.send_signal(signal.SIGHUP)
+    line("rotated/audit.json", operation="agent.reload", interface="agent", result="ok")
     process.terminate()
     process.wait()
-    expect("after the file was moved, and at the stop", [row["target"] for row in lines("rotated/audit.json")], ["last"])
+    expect("after the file was moved, and at the stop", [row["target"] or row["operation"] for row in lines("rotated/audit.json")],
+           ["audit.reopen", "last", "agent.reload", "audit.stop"])
 
 
 def check_pipe():
@@ -269,7 +342,7 @@ def check_bad_path():
 def scenario():
     check_bad_path()
     servers = {address: start_server(address, DEFAULT_DENY, PATIENT, PEERING, audited(f"{address}.audit")) for address in SERVERS}
-    start_agent("client", CLIENT, DEFAULT_DENY, audited("client.audit"), "-hcl=performance { event_loops = 2 }")
+    start_agent("client", CLIENT, "-ui", DEFAULT_DENY, audited("client.audit"), "-hcl=performance { event_loops = 2 }")
     check_rotation()
     check_pipe()
     check_full_disk()
@@ -277,6 +350,10 @@ def scenario():
     wait_for("the client", lambda: call(CLIENT, "catalog/nodes"))
     secret = check_writes(leader)
     check_secrets(leader, secret)
+    check_subjects(leader)
+    check_grants(leader)
+    check_streams()
+    expect("the hint without -ui", "-ui" in attempt(leader, "GET", "/ui/").text)
     check_all_routes()
     check_rollbacks(servers, secret)
 

@@ -14,6 +14,7 @@
 #include "lib/frontend/http/rendering.h"
 #include "lib/frontend/http/request_audit.h"
 #include "lib/frontend/http/request_log.h"
+#include "lib/frontend/http/reservation.h"
 #include "lib/net/http1/owned_request.h"
 
 namespace discovery::http {
@@ -188,6 +189,9 @@ void Api::handle(http1::Request& message, http1::Responder responder) {
   request.tail = request.path.substr(match.route->pattern.size());
   if (context_.around.audit != nullptr)
     responder = audit_request(request, *match.route, std::move(responder));
+  if (match.route->needs.stays_open && context_.options.enforces_acls() &&
+      !acl::is_anonymous(request.own_token()))
+    responder = while_token_valid(context_, request.token(), std::move(responder));
   const bool pretty = context_.options.pretty || request.params.has("pretty");
   Reply reply(context_, std::move(responder), pretty, accepts_gzip(request.headers.accept_encoding));
   if (problem == Params::Problem::kBadEscape) return std::move(reply).empty(500);
@@ -216,44 +220,57 @@ void Api::dispatch(Request& request, const Route& route, Reply reply) {
 
 namespace {
 
-/// Whether somebody has what a route needs.
-Status permit(const Result<model::Answer>& who, const Needs& needs, acl::Access access,
-              std::string_view name) {
-  if (!who.ok()) return who.status();
-  const auto* identities = std::get_if<model::Identities>(&who->value());
-  if (access == acl::Access::kNone || identities == nullptr || identities->empty()) return {};
-  return identities->front()->require(needs.resource, access, name);
+acl::Access needed_access(const Request& request, const Needs& needs) {
+  return request.method == Method::kGet ? needs.reading : needs.changing;
+}
+
+/// Calls the endpoint if `who` has what the route needs.
+void answer_as(const Result<model::Answer>& who, Request& request, const Route& route, Reply reply) {
+  const Needs& needs = route.needs;
+  const acl::Access access = needed_access(request, needs);
+  if (!who.ok() &&
+      (access != acl::Access::kNone || needs.valid_token || who.status().code() == Code::kCancelled))
+    return std::move(reply).fail(who.status());
+  const acl::IdentityPtr caller = who.ok() ? model::identity_in(*who) : nullptr;
+  if (caller && access != acl::Access::kNone) {
+    const std::string name = needs.of == Needs::Of::kAgent ? request.context.options.node_name : "";
+    if (const Status status = caller->require(needs.resource, access, name); !status.ok())
+      return std::move(reply).fail(status);
+  }
+  if (who.ok() && !request.own_token().empty()) request.share = acl::share_for(caller);
+  route.endpoint(request, std::move(reply));
 }
 
 }  // namespace
 
 void Api::answer_if_permitted(Request& request, const Route& route, Reply reply) {
-  const Needs& needs = route.needs;
-  const acl::Access access = request.method == Method::kGet ? needs.reading : needs.changing;
-  const bool checks_token = needs.valid_token && !acl::is_anonymous(request.own_token());
-  if ((access == acl::Access::kNone && !checks_token) || !context_.options.enforces_acls())
+  if (!context_.options.enforces_acls()) {
+    request.share = acl::Share::kWhole;
     return route.endpoint(request, std::move(reply));
-  const std::string name = needs.of == Needs::Of::kAgent ? context_.options.node_name : std::string();
+  }
+  const Needs& needs = route.needs;
+  const bool checks_token =
+      (needs.valid_token || (needs.is_crowded != nullptr && needs.is_crowded(context_))) &&
+      !acl::is_anonymous(request.own_token());
+  if (needed_access(request, needs) == acl::Access::kNone && !checks_token)
+    return route.endpoint(request, std::move(reply));
   model::Read read;
   read.call.token = request.token();
   Async<model::Answer> who = context_.backend.query(model::GetIdentity{}, std::move(read));
   if (who.ready()) {
-    Status permitted;
-    who.then([&](const Result<model::Answer>& answer) { permitted = permit(answer, needs, access, name); });
-    if (!permitted.ok()) return std::move(reply).fail(permitted);
-    return route.endpoint(request, std::move(reply));
+    who.then(
+        [&](const Result<model::Answer>& answer) { answer_as(answer, request, route, std::move(reply)); });
+    return;
   }
   auto held = std::make_unique<http1::OwnedRequest>(request.message);
-  who.then([this, &route, access, name, path = std::string(request.path), held = std::move(held),
-            entry = request.audit, reply = std::move(reply)](const Result<model::Answer>& answer) mutable {
-    if (Status permitted = permit(answer, route.needs, access, name); !permitted.ok())
-      return std::move(reply).fail(permitted);
+  who.then([this, &route, path = std::string(request.path), held = std::move(held), entry = request.audit,
+            reply = std::move(reply)](const Result<model::Answer>& answer) mutable {
     Request again(context_, held->message());
     again.audit = entry;
     again.path = path;
     again.tail = again.path.substr(route.pattern.size());
     (void)again.params.parse(split_target(again.message.target).query);
-    route.endpoint(again, std::move(reply));
+    answer_as(answer, again, route, std::move(reply));
   });
 }
 
@@ -289,12 +306,17 @@ std::uint16_t Api::timing_of(const Route& route, const Request& request) {
 void Api::answer_nowhere(const Request& request, http1::Responder responder) const {
   http1::Response response{.status = 404};
   for (const auto& [name, value] : context_.options.response_headers) response.headers.add(name, value);
+  const bool wants_ui = !context_.options.ui.enabled && request.path.starts_with(context_.options.ui.path);
   if (request.path == "/") {
     response.status = 200;
     set_text(
         response,
         "Consul Agent: UI disabled. To enable, set ui_config.enabled=true in the agent configuration and "
         "restart.");
+  } else if (wants_ui) {
+    set_text(response,
+             "The web interface is disabled. To enable it, restart the agent with -ui or "
+             "ui_config.enabled=true.\n");
   } else if (request.path.find("/v1/") != std::string_view::npos) {
     set_text(response, kNoEndpoint);
   } else {

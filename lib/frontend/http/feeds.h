@@ -11,6 +11,7 @@
 
 #include "lib/foundation/env/env.h"
 #include "lib/frontend/http/options.h"
+#include "lib/model/acl/share.h"
 #include "lib/model/permission_watch.h"
 #include "lib/net/http1/handler.h"
 
@@ -31,7 +32,7 @@ class Feeds {
   Feeds(const Feeds&) = delete;
   Feeds& operator=(const Feeds&) = delete;
 
-  bool full() const noexcept { return feeds_.size() >= kMaxFeeds; }
+  bool full(acl::Share share) const noexcept { return feeds_.size() >= acl::limit_for(share, kMaxFeeds); }
   /// Sends what `fill` gives, each `interval` from now on, until the client goes or the caller loses
   /// the permission agent:read; `fill` goes with it.
   /// REQUIRES: not full().

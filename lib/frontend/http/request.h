@@ -9,6 +9,7 @@
 
 #include "lib/frontend/http/context.h"
 #include "lib/frontend/http/params.h"
+#include "lib/model/acl/share.h"
 #include "lib/net/http1/message.h"
 
 namespace discovery::audit {
@@ -51,6 +52,8 @@ struct Request {
   /// Set if the request describes a watch of a stream: show() then fills this in instead of reading.
   WatchedRead* watched = nullptr;
   std::shared_ptr<audit::Entry> audit{};  ///< null: there is no audit log
+  /// Whole without ACLs, or if the route's Needs had the caller's own token looked up and it is valid.
+  acl::Share share = acl::Share::kOpenHalf;
 
   /// The token: the first of `?token`, X-Consul-Token, `Authorization: Bearer` and the agent's default one
   /// that is there.

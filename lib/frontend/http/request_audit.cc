@@ -9,6 +9,7 @@
 
 #include "lib/audit/entry.h"
 #include "lib/foundation/base/go_number.h"
+#include "lib/frontend/http/redaction.h"
 #include "lib/frontend/http/relayed_exchange.h"
 
 namespace discovery::http {
@@ -39,13 +40,6 @@ constexpr std::array<NamedRoute, 16> kNamedRoutes{{
     {"/v1/snapshot", Method::kPut, "snapshot.restore"},
     {"/v1/watch/", Method::kPost, ""},
 }};
-
-/// Their tails are IDs that may admit a caller.
-bool has_sensitive_tail(const Route& route) {
-  constexpr std::array<std::string_view, 5> kPatterns{"/v1/acl/token/", "/v1/agent/token/",
-                                                      "/v1/internal/ui/live/", "/v1/query/", "/v1/watch/"};
-  return std::find(kPatterns.begin(), kPatterns.end(), route.pattern) != kPatterns.end();
-}
 
 /// "/v1/agent/force-leave/" becomes "agent.force-leave". Empty for an ordinary read.
 std::string route_operation(const Request& request, const Route& route) {
@@ -115,7 +109,7 @@ http1::Responder audit_request(Request& request, const Route& route, http1::Resp
                                      std::move(call.token), std::move(call.datacenter));
   request.audit->describe({.operation = route_operation(request, route),
                            .target = std::string(route_target(request, route)),
-                           .may_name_secret = has_sensitive_tail(route)});
+                           .may_name_secret = has_sensitive_tail(route.pattern)});
   return http1::Responder(*new AuditedExchange(request.audit, std::move(responder)));
 }
 

@@ -11,6 +11,7 @@
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/env/log_tap.h"
 #include "lib/frontend/http/path.h"
+#include "lib/frontend/http/redaction.h"
 #include "lib/frontend/http/relayed_exchange.h"
 #include "lib/model/acl/acl.h"
 
@@ -79,7 +80,7 @@ class LoggedExchange final : public RelayedExchange {
 
   void send(http1::Response&& response) override {
     if (response.status >= 400 && !response.body.empty() && method_ != "GET") {
-      tell(Level::kError, "Request error", "error", response.body.view());
+      tell(Level::kError, "Request error", "error", error_text(response));
     }
     const auto lacking = response.status == 403 ? acl::read_refusal(response.body.view()) : std::nullopt;
     lacking && lacking->name.size() <= kLongestName ? explain(std::move(response), *lacking)
@@ -87,6 +88,12 @@ class LoggedExchange final : public RelayedExchange {
   }
 
  private:
+  std::string url() const { return redacted(without_token(target_), target_); }
+  /// A lacking permission names the caller's accessor ID, which is no secret.
+  std::string error_text(const http1::Response& response) const {
+    const std::string_view text = response.body.view();
+    return redacted(text, acl::read_refusal(text) ? std::string_view("/") : target_);
+  }
   void pass_on(http1::Response&& response) { RelayedExchange::send(std::move(response)); }
 
   /// Whoever has a token may know its policies; of the anonymous one's only the log is told.
@@ -118,7 +125,7 @@ class LoggedExchange final : public RelayedExchange {
             if (accessor != acl::kAnonymous) response.headers.add("X-Discovery-Denied-By", why);
             env::log_event(env_.log(), Level::kWarn, "agent.acl", "Permission denied",
                            {{"accessorID", accessor},
-                            {"url", without_token(target_)},
+                            {"url", url()},
                             {"denied_by", why},
                             {"would_allow", acl::to_string(cure)}});
           }
@@ -135,7 +142,7 @@ class LoggedExchange final : public RelayedExchange {
   void tell(Level level, std::string_view what, std::string_view key, std::string_view value) const {
     const std::string from = address_ + ":" + std::to_string(port_);
     env::log_event(env_.log(), level, kUnit, what,
-                   {{"method", method_}, {"url", without_token(target_)}, {"from", from}, {key, value}});
+                   {{"method", method_}, {"url", url()}, {"from", from}, {key, value}});
   }
 
   Context& context_;

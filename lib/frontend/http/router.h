@@ -36,6 +36,11 @@ struct Needs {
   acl::Access changing = acl::Access::kNone;  ///< by any method but GET
   Of of = Of::kNobody;
   bool valid_token = false;  ///< without any permission: a token that the caller presents must exist
+  /// The request stays open without a query that would end with its token, so the API ends it then.
+  bool stays_open = false;
+  /// Whether the open half of the endpoint's limit may not suffice. The token is then looked up for
+  /// Request::share, and an invalid one is left to the endpoint.
+  bool (*is_crowded)(const Context& context) = nullptr;
 };
 
 /// One row of the table of endpoints.

@@ -3,6 +3,7 @@
 #include <chrono>
 #include <utility>
 
+#include "lib/audit/entry.h"
 #include "lib/frontend/http/context.h"
 
 namespace discovery::http::live {
@@ -47,6 +48,7 @@ Board::Board(Context& context, const Topic& topic, std::string argument, Call ca
     read.consistency = Consistency::kStale;  // also while there is no leader
     read.pace = topic_.pace;
     topic_.ask(scope_, query, read);
+    activity_ = model::secret_read_of(query).value_or(model::Activity{.target = scope_.argument});
     watch_ = context_.backend.watch(std::move(query), std::move(read), *this);
   } else if (context_.around.events != nullptr) {
     subscription_ =
@@ -61,8 +63,21 @@ Board::Board(Context& context, const Topic& topic, std::string argument, Call ca
 
 Board::~Board() { lifetime().end(); }
 
+void Board::record(const audit::Entry& request) {
+  constexpr std::size_t kMaxUnrecorded = 16;  // further ones have the result "unknown"
+  std::shared_ptr<audit::Entry> entry = request.sibling(activity_);
+  if (verdict_) return entry->finish(*verdict_);
+  if (unrecorded_.size() < kMaxUnrecorded) unrecorded_.push_back(std::move(entry));
+}
+
+void Board::set_verdict(const Status& status) {
+  verdict_ = status;
+  for (const auto& entry : std::exchange(unrecorded_, {})) entry->finish(status);
+}
+
 void Board::on_answer(const model::Answer& answer) {
   if (!on_loop_or_post([this, answer] { on_answer(answer); })) return;
+  set_verdict({});
   clear_trouble();
   replaced_ = replaced_ || answer.meta.epoch != state_epoch_;
   state_epoch_ = answer.meta.epoch;
@@ -81,6 +96,7 @@ void Board::on_answer(const model::Answer& answer) {
 void Board::on_error(const Status& status) {
   if (!on_loop_or_post([this, status] { on_error(status); })) return;
   if (trouble().number != 0 && trouble().text == status.message()) return;
+  if (acl::is_denial(status)) set_verdict(status);
   set_trouble(status.message());
   if (status.code() == Code::kInvalidArgument) watch_.reset();  // it will not get better
   if (acl::is_denial(status) && (version_ != 0 || working_)) withdraw_rows();
@@ -103,6 +119,7 @@ void Board::list_events() {
 
 void Board::take_events(const model::UserEvents& events) {
   if (!on_loop_or_post([this, events] { take_events(events); })) return;
+  set_verdict({});
   clear_trouble();
   const auto now = context_.env.clock().wall().time_since_epoch();
   const std::int64_t now_ms =

@@ -8,16 +8,22 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include <discovery/types.h>
 
 #include "lib/frontend/http/live/source.h"
 #include "lib/frontend/http/live/table.h"
 #include "lib/frontend/http/live/topics.h"
+#include "lib/model/activity.h"
 #include "lib/model/agent/event.h"
 #include "lib/model/answer.h"
 #include "lib/model/backend.h"
 #include "lib/model/permission_watch.h"
+
+namespace discovery::audit {
+class Entry;
+}  // namespace discovery::audit
 
 namespace discovery::http {
 
@@ -44,6 +50,8 @@ class Board final : public WatchSource, private model::Sink {
   std::optional<Piece> next(std::uint64_t version) override;
   /// The version that a client names by its text; 0 if it is none that can be gone on from.
   std::uint64_t find(std::string_view version) const;
+  /// Records in the audit log that a request has begun to view it, if it lists secrets or is refused.
+  void record(const audit::Entry& request);
 
  private:
   struct Job;
@@ -51,6 +59,7 @@ class Board final : public WatchSource, private model::Sink {
 
   void on_answer(const model::Answer& answer) override;
   void on_error(const Status& status) override;
+  void set_verdict(const Status& status);
   void withdraw_rows();
   void list_events();
   void take_events(const model::UserEvents& events);
@@ -62,6 +71,9 @@ class Board final : public WatchSource, private model::Sink {
   const Topic& topic_;
   const Scope scope_;
   const Call call_;
+  model::Activity activity_;
+  std::optional<Status> verdict_;                          // of the latest answer or refusal
+  std::vector<std::shared_ptr<audit::Entry>> unrecorded_;  // until there is a verdict
 
   std::shared_ptr<Table> table_ = std::make_shared<Table>();  // a worker's while it has a job
   Fill fill_;                                                 // the latest answer, until it is looked through

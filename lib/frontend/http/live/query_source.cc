@@ -4,6 +4,7 @@
 #include <chrono>
 #include <utility>
 
+#include "lib/audit/audited_backend.h"
 #include "lib/foundation/base/digest.h"
 #include "lib/frontend/http/context.h"
 #include "lib/frontend/http/json_size.h"
@@ -41,7 +42,8 @@ std::string finish_line(std::string line, const std::optional<Difference>& diffe
 
 }  // namespace
 
-QuerySource::QuerySource(Context& context, std::string path, WatchedRead watched)
+QuerySource::QuerySource(Context& context, std::string path, WatchedRead watched,
+                         std::shared_ptr<audit::Entry> entry)
     : WatchSource(context.env),
       context_(context),
       path_(std::move(path)),
@@ -50,7 +52,8 @@ QuerySource::QuerySource(Context& context, std::string path, WatchedRead watched
   const bool is_one_record = std::holds_alternative<model::GetKey>(watched.query) ||
                              std::holds_alternative<model::GetSession>(watched.query);
   if (!is_one_record) watched.read.pace = kListPace;
-  watch_ = context.backend.watch(std::move(watched.query), std::move(watched.read), *this);
+  watch_ = audit::recorded_watch(std::move(entry), context.backend, std::move(watched.query),
+                                 std::move(watched.read), *this);
 }
 
 QuerySource::~QuerySource() { watch_.reset(); }

@@ -12,6 +12,10 @@
 #include "lib/frontend/http/watched_read.h"
 #include "lib/model/backend.h"
 
+namespace discovery::audit {
+class Entry;
+}  // namespace discovery::audit
+
 namespace discovery::http {
 
 struct Context;
@@ -27,8 +31,8 @@ class QuerySource final : public WatchSource, private model::Sink {
   /// The number of sent results that a client can resume from.
   static constexpr std::size_t kMaxSent = 4;
 
-  /// `path` is the request that `watched` was parsed from.
-  QuerySource(Context& context, std::string path, WatchedRead watched);
+  /// `path` is the request that `watched` was parsed from. `entry` records a refusal, unless it is null.
+  QuerySource(Context& context, std::string path, WatchedRead watched, std::shared_ptr<audit::Entry> entry);
   ~QuerySource() override;
   QuerySource(const QuerySource&) = delete;
   QuerySource& operator=(const QuerySource&) = delete;

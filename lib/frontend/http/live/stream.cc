@@ -1,5 +1,6 @@
 #include "lib/frontend/http/live/stream.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "lib/foundation/codec/json_writer.h"
@@ -100,6 +101,12 @@ std::vector<std::uint32_t> Stream::numbers() const {
   return all;
 }
 
+bool Stream::holds_failed_watch(Duration time) const {
+  return sending_ && write_began_ <= time &&
+         std::any_of(ready_.begin(), ready_.end(),
+                     [](const Watch* watch) { return watch->source->trouble().ended; });
+}
+
 void Stream::enqueue(Watch& watch, Queue& queue) {
   if (watch.queue == &queue) return;
   dequeue(watch);
@@ -126,6 +133,7 @@ void Stream::send() {
   }
   http1::Body body = std::move(unsent_.front());
   unsent_.pop_front();
+  write_began_ = context_.env.clock().monotonic();
   out_.write(std::move(body), [this](const Status& status) {
     if (!status.ok()) return;  // on_disconnect() follows
     sending_ = false;

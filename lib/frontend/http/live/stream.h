@@ -54,6 +54,8 @@ class Stream {
   const WatchSource* source_of(std::uint32_t number) const;
   std::vector<std::uint32_t> numbers() const;
   std::size_t size() const noexcept { return watches_.size(); }
+  /// Whether the client has taken nothing since `time`, and so keeps a failed watch from being removed.
+  bool holds_failed_watch(Duration time) const;
 
   /// Sends what is due. Call it after set().
   void send();
@@ -79,6 +81,7 @@ class Stream {
   std::deque<http1::Body> unsent_;
   bool rendering_ = false;  // one piece at a time is made on a worker
   bool sending_ = false;
+  Duration write_began_{};
   base::Lifetime lifetime_;
 };
 

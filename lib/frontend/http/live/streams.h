@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -15,10 +16,13 @@
 #include "lib/frontend/http/live/board.h"
 #include "lib/frontend/http/live/stream.h"
 #include "lib/frontend/http/live/topics.h"
+#include "lib/frontend/http/reservation.h"
+#include "lib/model/acl/share.h"
 
 namespace discovery::http {
 
 struct Context;
+struct Request;
 class Reply;
 
 namespace live {
@@ -54,13 +58,15 @@ class Streams {
   Streams(const Streams&) = delete;
   Streams& operator=(const Streams&) = delete;
 
-  /// kResourceExhausted: there are too many streams. Half of them are reserved for callers with a token.
-  Status admit(bool anonymous) const;
-  /// Answers with a stream. REQUIRES: admit().
-  void open(Reply reply, const Wishes& wishes, const Call& call);
+  /// Whether one more page may go beyond the open half of a limit.
+  bool is_crowded() const;
+  /// kResourceExhausted: there are too many streams.
+  Status admit(acl::Share share) const;
+  /// Answers with a stream. A wish for which there is no room shows an error. REQUIRES: admit().
+  void open(Reply reply, const Wishes& wishes, const Request& request);
   /// Changes what a stream shows. `turn` grows with each change that a page asks for: one that comes later
   /// than a newer one is left out. kNotFound: there is no such stream (any more).
-  Status change(std::string_view id, std::uint64_t turn, const Wishes& wishes, const Call& call);
+  Status change(std::string_view id, std::uint64_t turn, const Wishes& wishes, const Request& request);
   /// Breaks all of them off, and ends all watches.
   void clear();
 
@@ -68,9 +74,13 @@ class Streams {
   struct Page {
     std::unique_ptr<Stream> stream;
     std::uint64_t turn = 0;
+    std::unique_ptr<Reservation> reservation{};  ///< null: it was admitted to the open half
+    std::optional<acl::Share> refused{};         ///< the share in which a wish found no room
   };
 
-  std::shared_ptr<Board> board_for(const Wish& wish, const Call& call);
+  void show(Page& page, const Wishes& wishes, const Request& request);
+  /// Null: there is no room.
+  std::shared_ptr<Board> board_for(const Wish& wish, const Request& request);
   void arm();
   void beat();
 

@@ -8,21 +8,28 @@
 
 namespace discovery::http::live {
 
-std::size_t WatchStreams::share_of(std::size_t limit, bool has_token) const {
-  return has_token || !context_.options.enforces_acls() ? limit : limit / 2;
+void WatchStreams::free_failed_watches() {
+  constexpr Duration kPatience = std::chrono::seconds(1);
+  const Duration now = context_.env.clock().monotonic();
+  if (!is_crowded() || now - freed_at_ < kPatience) return;
+  freed_at_ = now;
+  const auto is_stuck = [since = now - kPatience](const auto& entry) {
+    return entry.second.stream->holds_failed_watch(since);
+  };
+  if (std::erase_if(streams_, is_stuck) > 0) has_left_sources_ = true;
 }
 
-Status WatchStreams::make_room(bool has_token, std::size_t watches) {
-  const std::size_t limit = share_of(kMaxWatches, has_token);
-  if (sources_.size() + watches > limit && std::exchange(has_left_sources_, false))
+Status WatchStreams::make_room(acl::Share share, std::size_t places) {
+  const std::size_t limit = acl::limit_for(share, kMaxWatches);
+  if (places_ + places > limit && std::exchange(has_left_sources_, false))
     drop_sources_left_before(Duration::max());
-  if (sources_.size() + watches <= limit) return {};
+  if (places_ + places <= limit) return {};
   return {Code::kResourceExhausted, "too many watches are open (limit " + std::to_string(limit) + ")"};
 }
 
-Status WatchStreams::admit(bool has_token, std::size_t watches) {
-  const std::size_t limit = share_of(kMaxStreams, has_token);
-  if (streams_.size() < limit) return make_room(has_token, watches);
+Status WatchStreams::admit(acl::Share share, std::size_t places) {
+  const std::size_t limit = acl::limit_for(share, kMaxStreams);
+  if (streams_.size() < limit) return make_room(share, places);
   return {Code::kResourceExhausted, "too many watch streams are open (limit " + std::to_string(limit) + ")"};
 }
 
@@ -60,8 +67,15 @@ Status WatchStreams::add(Stream& stream, Wanted wanted) {
     stream.set(wanted.number, source, source->resume(wanted.version));
     return {};
   }
-  if (Status status = make_room(wanted.has_own_token, 1); !status.ok()) return status;
-  auto source = std::make_shared<QuerySource>(context_, std::move(wanted.path), std::move(wanted.read));
+  const std::size_t places = wanted.places();
+  if (Status status = make_room(wanted.share, places); !status.ok()) return status;
+  auto made = std::make_unique<QuerySource>(context_, std::move(wanted.path), std::move(wanted.read),
+                                            std::move(wanted.entry));
+  places_ += places;
+  std::shared_ptr<QuerySource> source(made.release(), [this, places](const QuerySource* ended) {
+    places_ -= places;
+    delete ended;
+  });
   sources_.emplace(source->id(), source);
   stream.set(wanted.number, std::move(source), 0);
   return {};
@@ -74,6 +88,7 @@ void WatchStreams::drop_sources_left_before(Duration time) {
 }
 
 void WatchStreams::beat() {
+  free_failed_watches();
   // The client of such a stream opens another, whose watches get the new token.
   const std::string current = default_token(context_);
   std::erase_if(streams_,

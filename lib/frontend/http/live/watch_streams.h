@@ -13,6 +13,7 @@
 
 #include "lib/frontend/http/live/query_source.h"
 #include "lib/frontend/http/live/stream.h"
+#include "lib/model/acl/share.h"
 
 namespace discovery::http::live {
 
@@ -22,7 +23,7 @@ namespace discovery::http::live {
 /// Threads: the loop's. Blocks: never. The context outlives it.
 class WatchStreams {
  public:
-  /// \name Of one agent. Where ACLs are enforced, callers without a token can use half.
+  /// \name Of one agent; see acl::Share
   /// @{
   static constexpr std::size_t kMaxStreams = 4096;
   static constexpr std::size_t kMaxWatches = std::size_t{1} << 17;
@@ -34,14 +35,22 @@ class WatchStreams {
     std::string path{};
     std::string version{};  ///< the latest that the client has; may be empty
     WatchedRead read{};
-    bool has_own_token = false;
+    acl::Share share = acl::Share::kOpenHalf;
     bool uses_default_token = false;
+    std::shared_ptr<audit::Entry> entry{};  ///< records a refusal; may be null
+
+    /// How many of kMaxWatches it takes: more if it is long, so that the limit also bounds memory.
+    std::size_t places() const { return 1 + (path.size() + read.read.call.token.size()) / 512; }
   };
 
   explicit WatchStreams(Context& context) : context_(context) {}
 
-  /// Whether there is room for a stream with so many watches. kResourceExhausted.
-  Status admit(bool has_token, std::size_t watches);
+  /// Whether the additions of one request may go beyond the open half.
+  bool is_crowded() const { return places_ >= kMaxWatches / 4; }
+  /// If it is crowded, breaks off the streams that keep failed watches by not being read.
+  void free_failed_watches();
+  /// Whether there is room for a stream whose watches take so many places. kResourceExhausted.
+  Status admit(acl::Share share, std::size_t places);
   /// Responds with a stream. REQUIRES: admit().
   Stream& open(Reply reply);
   Stream* find(std::string_view id);
@@ -56,12 +65,13 @@ class WatchStreams {
     std::optional<std::string> default_token{};  ///< as it was when a watch first used it
   };
 
-  std::size_t share_of(std::size_t limit, bool has_token) const;
-  Status make_room(bool has_token, std::size_t watches);
+  Status make_room(acl::Share share, std::size_t places);
   void drop_sources_left_before(Duration time);
   void beat();
 
   Context& context_;
+  std::size_t places_ = 0;  // of all sources that exist
+  Duration freed_at_{};
   std::unordered_map<std::string, std::shared_ptr<QuerySource>> sources_;  // by ID
   std::map<std::string, Open, std::less<>> streams_;
   bool has_left_sources_ = false;

@@ -220,7 +220,7 @@ constexpr Route kAgentRoutes[] = {
     {"/v1/agent/check/update/", kPut, agent_check_update},
     {"/v1/agent/check/warn/", kPut, agent_check_warn},
     {"/v1/agent/checks", kGet, agent_checks},
-    {"/v1/agent/service/", kGet, agent_service},
+    {"/v1/agent/service/", kGet, agent_service, {.stays_open = true}},
     {"/v1/agent/service/deregister/", kPut, agent_service_deregister},
     {"/v1/agent/service/register", kPut, agent_service_register},
     {"/v1/agent/services", kGet, agent_services},

@@ -75,7 +75,7 @@ metrics::Registry* registry_of(const Request& request, Reply& reply) {
 }
 
 bool refuse_if_full(const Request& request, Reply& reply) {
-  if (!request.context.feeds.full()) return false;
+  if (!request.context.feeds.full(request.share)) return false;
   std::move(reply).over_limit(429, "streams", "too many streams are open");
   return true;
 }

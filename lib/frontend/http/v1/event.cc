@@ -77,7 +77,7 @@ void event_list(Request& request, Reply reply) {
 
 constexpr Route kEventRoutes[] = {
     {"/v1/event/fire/", kPut, event_fire},
-    {"/v1/event/list", kGet, event_list},
+    {"/v1/event/list", kGet, event_list, {.stays_open = true}},
 };
 
 }  // namespace

@@ -9,7 +9,6 @@
 
 #include "lib/frontend/http/live/streams.h"
 #include "lib/frontend/http/v1/routes.h"
-#include "lib/model/acl/identity.h"
 
 namespace discovery::http::v1 {
 namespace {
@@ -30,10 +29,14 @@ std::string_view take_word(std::string_view& text) {
 
 /// What a page wants to see. kInvalidArgument.
 Result<live::Streams::Wishes> read_wishes(const Request& request) {
+  constexpr std::size_t kMaxWishBytes = 16384;
+  const Call call = request.call();
   live::Streams::Wishes wishes;
   for (const Params::Param& param : request.params) {
     if (param.name != "watch") continue;
     std::string_view text = param.value;
+    if (text.size() + call.token.size() + call.datacenter.size() > kMaxWishBytes)
+      return invalid_argument("a watch is longer than " + std::to_string(kMaxWishBytes) + " bytes");
     live::Streams::Wish wish;
     if (!read_number(take_word(text), wish.number))
       return invalid_argument("a watch must begin with its number");
@@ -68,11 +71,9 @@ void ui_live(Request& request, Reply reply) {
   const auto wishes = read_wishes(request);
   if (refuse_live(request, reply, wishes)) return;
   live::Streams& streams = request.context.live;
-  if (const Status status =
-          streams.admit(request.context.options.enforces_acls() && acl::is_anonymous(request.own_token()));
-      !status.ok())
+  if (const Status status = streams.admit(request.share); !status.ok())
     return std::move(reply).over_limit(429, "live_streams", std::string(status.message()));
-  streams.open(std::move(reply), *wishes, request.call());
+  streams.open(std::move(reply), *wishes, request);
 }
 
 /// GET /v1/internal/ui/live/:stream: what that answer is to show from now on; `turn` counts these calls.
@@ -82,14 +83,16 @@ void ui_live_change(Request& request, Reply reply) {
   std::uint64_t turn = 0;
   if (!read_number(request.params.get("turn"), turn))
     return std::move(reply).text(400, "turn must be a number");
-  const Status status = request.context.live.change(request.tail, turn, *wishes, request.call());
+  const Status status = request.context.live.change(request.tail, turn, *wishes, request);
   if (!status.ok()) return std::move(reply).fail(status);
   std::move(reply).empty(204);
 }
 
+bool are_pages_crowded(const Context& context) { return context.live.is_crowded(); }
+
 constexpr Route kUiLiveRoutes[] = {
-    {"/v1/internal/ui/live", kGet, ui_live},
-    {"/v1/internal/ui/live/", kGet, ui_live_change},
+    {"/v1/internal/ui/live", kGet, ui_live, {.is_crowded = are_pages_crowded}},
+    {"/v1/internal/ui/live/", kGet, ui_live_change, {.is_crowded = are_pages_crowded}},
 };
 
 }  // namespace

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "lib/audit/entry.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/frontend/http/live/watch_streams.h"
 #include "lib/frontend/http/path.h"
@@ -108,6 +109,7 @@ std::optional<WatchRefusal> parse_watch(const Request& outer, WatchStreams::Want
   };
   if (wanted.path.size() > kMaxWatchPath)
     return refusal("the path is longer than " + std::to_string(kMaxWatchPath) + " bytes");
+  if (outer.own_token().size() > kMaxWatchPath) return refusal("ACL not found", 403);
   const Target target = split_target(wanted.path);
   const std::string token(outer.own_token());
   const std::array<http1::Header, 3> headers = {{{"X-Consul-Token", token},
@@ -133,7 +135,8 @@ std::optional<WatchRefusal> parse_watch(const Request& outer, WatchStreams::Want
   route->endpoint(request, Reply(outer.context, http1::Responder(exchange), false, false));
   if (wanted.read.view == nullptr)
     return refusal(std::string(exchange.response().body.view()), exchange.response().status);
-  wanted.has_own_token = !acl::is_anonymous(token);
+  wanted.share = outer.share;
+  if (outer.audit) wanted.entry = outer.audit->sibling({.target = std::string(request.tail)});
   wanted.uses_default_token = token.empty();
   return std::nullopt;
 }
@@ -148,8 +151,10 @@ void watch_open(Request& request, Reply reply) {
       return std::move(reply).text(static_cast<int>(refusal->status), std::move(refusal->error));
   }
   WatchStreams& streams = request.context.watches;
-  const bool has_token = !acl::is_anonymous(request.own_token());
-  if (const Status status = streams.admit(has_token, initial.size()); !status.ok())
+  streams.free_failed_watches();
+  std::size_t places = 0;
+  for (const WatchStreams::Wanted& wanted : initial) places += wanted.places();
+  if (const Status status = streams.admit(request.share, places); !status.ok())
     return std::move(reply).over_limit(429, "watch_streams", status.message());
   live::Stream& stream = streams.open(std::move(reply));
   for (WatchStreams::Wanted& wanted : initial)
@@ -177,6 +182,7 @@ Status check_watch_changes(const WatchChanges& changes, const live::Stream& stre
 void watch_change(Request& request, Reply reply) {
   if (refuse_large_body(request, reply, request.context.options.max_body_size)) return;
   WatchStreams& streams = request.context.watches;
+  streams.free_failed_watches();
   live::Stream* const stream = streams.find(request.tail);
   if (stream == nullptr) return std::move(reply).text(404, "unknown stream ID");
   WatchChanges changes;
@@ -203,10 +209,11 @@ void watch_change(Request& request, Reply reply) {
   std::move(reply).json(std::move(json));
 }
 
+bool are_watches_crowded(const Context& context) { return context.watches.is_crowded(); }
+
 constexpr Route kWatchRoutes[] = {
-    // Without the check, any string would get the share of streams that is reserved for tokens.
-    {"/v1/watch", kGet, watch_open, {.valid_token = true}},
-    {"/v1/watch/", kPost, watch_change},
+    {"/v1/watch", kGet, watch_open, {.valid_token = true, .stays_open = true}},
+    {"/v1/watch/", kPost, watch_change, {.is_crowded = are_watches_crowded}},
 };
 
 }  // namespace

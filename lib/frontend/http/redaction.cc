@@ -1,0 +1,53 @@
+#include "lib/frontend/http/redaction.h"
+
+#include <algorithm>
+#include <array>
+
+#include "lib/foundation/base/uuid.h"
+#include "lib/frontend/http/path.h"
+#include "lib/model/activity.h"
+
+namespace discovery::http {
+namespace {
+
+constexpr std::array<std::string_view, 5> kSensitivePatterns{
+    "/v1/acl/token/", "/v1/agent/token/", "/v1/internal/ui/live/", "/v1/query/", "/v1/watch/"};
+constexpr std::size_t kMaxLoggedBytes = 1024, kUuidBytes = 36;
+
+std::string unescaped_path(std::string_view path) {
+  std::string decoded;
+  return append_unescaped(decoded, path, false) ? decoded : std::string(path);
+}
+
+}  // namespace
+
+bool has_sensitive_tail(std::string_view pattern) {
+  return std::find(kSensitivePatterns.begin(), kSensitivePatterns.end(), pattern) != kSensitivePatterns.end();
+}
+
+std::string redacted(std::string_view text, std::string_view target) {
+  const std::string_view raw_path = split_target(target).path;
+  const std::string path = unescaped_path(raw_path);
+  std::string_view tail;
+  for (const std::string_view pattern : kSensitivePatterns) {
+    if (path.starts_with(pattern)) tail = std::string_view(path).substr(pattern.size());
+  }
+  if (tail.ends_with("/clone")) tail = tail.substr(0, tail.rfind('/'));
+  if (tail == "self") tail = {};
+  const bool hides_uuids = !tail.empty() || path.find("/acl/") != std::string::npos;
+  std::string shown;
+  if (!tail.empty() && text.starts_with(raw_path)) {
+    append_path_escaped(shown, std::string(path.data(), tail.data()) + model::abbreviated(tail));
+    text.remove_prefix(raw_path.size());
+  }
+  constexpr std::size_t kShortestSecret = 4;  // a shorter tail would match within ordinary words
+  while (!text.empty() && shown.size() < kMaxLoggedBytes) {
+    std::size_t hidden = hides_uuids && base::is_uuid(text.substr(0, kUuidBytes)) ? kUuidBytes : 0;
+    if (hidden == 0 && tail.size() >= kShortestSecret && text.starts_with(tail)) hidden = tail.size();
+    shown += hidden > 0 ? model::abbreviated(text.substr(0, hidden)) : std::string(1, text.front());
+    text.remove_prefix(std::max<std::size_t>(hidden, 1));
+  }
+  return text.empty() ? shown : shown + "...";
+}
+
+}  // namespace discovery::http

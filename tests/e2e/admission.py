@@ -1,0 +1,340 @@
+#!/usr/bin/env python3
+"""While callers without a valid token hold all that they can, a caller with one is served. It walks the tables of routes, RPC
+methods and gRPC services, at a server and a client agent with capped memory and disk. Needs root.
+
+    tests/e2e/admission.py [SCENARIO...]
+"""
+
+import contextlib
+import itertools
+import json
+import os
+import pathlib
+import re
+import resource
+import select
+import socket
+import struct
+import sys
+import time
+
+from closed_doors import STRANGER, routes
+from harness.agent import DAEMON
+from harness.check import PATIENCE, Run, eventually, expect, step, until
+from harness.cluster import DEFAULT_DENY, PATIENT, ROOT_TOKEN, agent_flags, call, run_scenarios, spawn, wait_for
+from harness.network import attempt, connect, exchange
+from harness.process import run as command
+from rpc import Caller, pack
+
+SERVER, CLIENT = "127.0.0.11", "127.0.0.12"
+FEW_FILES = 512  # also bounds the HTTP and gRPC connections
+NEVER = 1 << 40  # an index
+LIVE = "/v1/internal/ui/live"
+
+
+def names_in(pattern, *folders):
+    sources = [path for folder in folders for path in pathlib.Path(folder).rglob("*") if path.suffix in (".h", ".cc")]
+    return sorted({name for path in sources for name in re.findall(pattern, path.read_text(encoding="utf-8"))})
+
+
+ROUTES = [(method, pattern + "x" * pattern.endswith("/")) for pattern, methods in routes() for method in methods]
+RPC_METHODS = names_in(r'"([A-Z]\w+\.[A-Z]\w+)"', "lib/cluster/rpc")
+GRPC_METHODS = names_in(r'"(/[a-z][a-z0-9.]*\.[A-Z]\w+/\w*)"', "lib/cluster", "lib/frontend", "lib/model")
+
+
+def start(address, *flags, files=4096, sink=""):
+    """An agent with 2 GiB of memory, whose state and logs share a disk of 48 MiB."""
+    os.mkdir(address)
+    command("mount", "-t", "tmpfs", "-o", "size=48m", "tmpfs", address)
+    role = ["-server", "-bootstrap", PATIENT] if address == SERVER else [f"-retry-join={SERVER}"]
+    spawn(address, "prlimit", f"--nofile={files}", f"--data={2 << 30}", DAEMON, "agent", "-ui", "-grpc-port=8502", *role, *flags,
+          *agent_flags(address.replace(".", "-"), address, address), DEFAULT_DENY, f"-log-file={address}/agent.txt",
+          '-hcl=acl { token_ttl = "1s" } limits { http_max_conns_per_client = 0 } performance { event_loops = 2 }',
+          f'-hcl=audit {{ enabled = true sink "main" {{ path = "{address}/audit.json" {sink} }} }}')
+    wait_for("the agent", lambda: call(address, "kv/x", 1))
+
+
+def audit_lines(address):
+    texts = [path.read_text() for path in sorted(pathlib.Path(address).glob("audit*.json"))]
+    return [line for text in texts for line in text[:text.rfind("\n") + 1].splitlines()]
+
+
+@contextlib.contextmanager
+def doomed_token():
+    """Yields a token that may read everything, and then deletes it."""
+    token = call(SERVER, "acl/token", {"Policies": [{"Name": "builtin/global-read-only"}]})
+    yield token["SecretID"]
+    expect("the deletion", attempt(SERVER, "DELETE", f"/v1/acl/token/{token['AccessorID']}?token={ROOT_TOKEN}").status, 200)
+
+
+class Crowd(contextlib.ExitStack):
+    """Connections that stay open."""
+
+    def send(self, address, port, data):
+        line = self.enter_context(socket.create_connection((address, port), PATIENCE))
+        with contextlib.suppress(ConnectionError):
+            line.sendall(data)
+        return line
+
+    def ask(self, address, token, path, method="GET"):
+        head = f"{method} {path} HTTP/1.1\r\nHost: a\r\nConnection: close\r\nX-Consul-Token: {token}\r\nContent-Length: 2\r\n\r\n{{}}"
+        return self.send(address, 8500, head.encode())
+
+
+def read_until(line, wanted):
+    data, deadline = b"", time.monotonic() + PATIENCE
+    with contextlib.suppress(OSError):
+        while not re.search(wanted, data) and time.monotonic() < deadline and (piece := line.recv(4096)):
+            data += piece
+    return data
+
+
+def still_open(lines, seconds):
+    """The keys of those connections that the agent does not close in this time."""
+    left, poll, deadline = {line.fileno(): key for key, line in lines.items()}, select.poll(), time.monotonic() + seconds
+    for number in left:
+        poll.register(number, select.POLLRDHUP)
+    while left and (rest := deadline - time.monotonic()) > 0:
+        for number, _ in poll.poll(rest * 1000):
+            poll.unregister(number)
+            del left[number]
+    return list(left.values())
+
+
+def first_result(address, path, token=ROOT_TOKEN):
+    with Crowd() as crowd:
+        return read_until(crowd.ask(address, token, path), rb'"watch".*\n')
+
+
+def expect_served(address, what):
+    eventually(f"a write while {what}", lambda: call(address, "kv/served", 1))
+    for path in ("/v1/watch?path=/v1/kv/served", f"{LIVE}?watch=1+service+-+s{time.monotonic_ns()}"):
+        eventually(f"{path} while {what}", lambda path=path: b'"version"' in first_result(address, path))
+
+
+def blocking_routes(address):
+    """Each route, with the parameters that make it wait if it can."""
+    call(address, "agent/service/register", {"Name": "x"})
+    special = {"/v1/agent/service/x": "hash=" + call(address, "agent/service/x")["ContentHash"],
+               "/v1/event/list": "index=" + attempt(address, "GET", "/v1/event/list").headers["X-Consul-Index"]}
+    return [(address, f"{path}?{special.get(path, f'index={NEVER}')}", method) for method, path in ROUTES]
+
+
+def http_routes():
+    for address in (SERVER, CLIENT):
+        start(address, files=FEW_FILES)
+    everything = blocking_routes(SERVER) + blocking_routes(CLIENT)
+
+    def ask_all(crowd, token, requests):
+        return {(address, path, method): crowd.ask(address, token, path, method) for address, path, method in requests}
+
+    with step("requests without a token give way, and cut off no blocking query"), Crowd() as crowd:
+        waiting = [crowd.ask(address, ROOT_TOKEN, "/v1/kv/awaited?index=" + attempt(
+            address, "GET", f"/v1/kv/awaited?token={ROOT_TOKEN}").headers["X-Consul-Index"]) for address in (SERVER, CLIENT)]
+        held = still_open(ask_all(crowd, "", everything), 1)
+        expect("many routes wait", len(held) > 40, seen=held)
+        ask_all(crowd, "", held * (4 * FEW_FILES // len(held)))
+        for address in (SERVER, CLIENT):
+            expect_served(address, "all routes wait")
+        call(SERVER, "kv/awaited", 1)
+        expect("the blocking queries", all(b"X-Consul-Index" in read_until(line, b"\r\n\r\n") for line in waiting))
+    with Crowd() as crowd:
+        unknown = still_open(ask_all(crowd, STRANGER, everything), 1)
+    with step("requests with an unknown token give way"):
+        for request in unknown:
+            with Crowd() as crowd:
+                ask_all(crowd, STRANGER, [request] * FEW_FILES)
+                expect_served(request[0], f"{request} waits")
+    with step("a deleted token keeps no more than an unknown one"), Crowd() as crowd:
+        with doomed_token() as token:
+            lines = ask_all(crowd, token, [request for request in everything if request[2] == "GET" and request not in unknown])
+            expect("many routes wait", len(still_open(lines, 1)) > 80)
+        expect("requests that outlast their token", still_open(lines, PATIENCE), [])
+
+
+def add_watches(address, stream, token, batch):
+    """Returns how many were refused. Their long paths take 8 places each."""
+    additions = [{"ID": batch * 512 + number + 1, "Path": f"/v1/kv/{'k' * 3600}{number}"} for number in range(512)]
+    reply = attempt(address, "POST", f"/v1/watch/{stream}", {"Add": additions}, {"X-Consul-Token": token})
+    return len(reply.value) if reply.status == 200 else len(additions)
+
+
+def streams():
+    start(SERVER)
+    start(CLIENT)
+    for address in (SERVER, CLIENT):
+        with step(f"{address}: pages with an unknown or a deleted token"), Crowd() as crowd:
+            with doomed_token() as token:
+                for secret in [STRANGER] * 256 + [token] * 256:
+                    read_until(crowd.ask(address, secret, LIVE), b"\n")
+            expect_served(address, "pages are open")
+        with step(f"{address}: subscriptions of pages"), Crowd() as crowd:
+            expect_served(address, "pages close")
+            for page in range(16):
+                read_until(crowd.ask(address, "", LIVE + "?" + "&".join(f"watch={n}+service+-+{page}-{n}" for n in range(64))), b"\n")
+            expect_served(address, "pages subscribe")
+            expect("a page without room is told", b"too many watches" in first_result(address, f"{LIVE}?watch=1+service+-+more", ""))
+        with step(f"{address}: log streams"), Crowd() as crowd:
+            policy = call(SERVER, "acl/policy", {"Name": address[-2:], "Rules": 'agent_prefix "" { policy = "read" }'})
+            call(SERVER, "acl/token/00000000-0000-0000-0000-000000000002", {"Policies": [{"ID": policy["ID"]}]})
+            for token in [""] * 64 + [ROOT_TOKEN]:
+                head = read_until(crowd.ask(address, token, "/v1/agent/monitor"), b"\n")
+            expect("the stream with a token", b" 200 " in head, seen=head)
+    with step("failed watches of a stream that is not read"), Crowd() as crowd:
+        stream = re.search(rb'"stream":"(.*?)"', read_until(crowd.ask(SERVER, "", "/v1/watch"), b'"}'))[1].decode()
+        # The errors without a token name the keys, and so fill the socket.
+        expect("a limit", any(add_watches(SERVER, stream, STRANGER * (batch > 5), batch) for batch in range(30)))
+        expect_served(SERVER, "watches have failed")
+        path = "/v1/watch?path=/v1/catalog/nodes"
+        eventually("their places are free", lambda: b'"version"' in first_result(SERVER, path, ""))
+
+
+def rpc_calls(requests):
+    """A yamux connection with a blocking call for each method and token."""
+    data = [b"\x04"]
+    for stream, (method, token) in zip(itertools.count(1, 2), requests):
+        message = pack({"ServiceMethod": method, "Seq": 1}) + pack({"Datacenter": "dc1", "Token": token, "MinQueryIndex": NEVER})
+        data.append(struct.pack(">BBHII", 0, 0, 1, stream, len(message)) + message)
+    return b"".join(data)
+
+
+def waiting_queries():
+    return next((row["Value"] for row in call(SERVER, "agent/metrics")["Gauges"] if row["Name"].endswith("queries_waiting")), 0)
+
+
+def rpc_methods():
+    start(SERVER)
+    with step("blocking queries"), Crowd() as crowd:
+        expect("the table of methods", len(RPC_METHODS) > 100)
+        walk = rpc_calls(itertools.product(RPC_METHODS, ("", STRANGER)))
+        flood = rpc_calls([("Catalog.ListNodes", ""), ("ConnectCA.Roots", STRANGER)] * 6400)
+        call(SERVER, "connect/ca/roots")
+        lines = [crowd.send(SERVER, 8300, data) for data in [walk] + [flood] * 4]
+
+        def ask(token, method="Catalog.ListNodes"):
+            return str(Caller(SERVER, 8300).call(method, Datacenter="dc1", Token=token, MinQueryIndex=NEVER, MaxQueryTime=1000))
+
+        def is_full():
+            for line in select.select(lines, [], [], 0)[0]:
+                line.recv(1 << 20)
+            return "too many" in ask("")
+
+        eventually("the open half is taken", is_full, 30)
+        last = crowd.send(SERVER, 8300, rpc_calls(itertools.product([*RPC_METHODS, "Last.Call"], ("", STRANGER))))
+        read_until(last, b"Last")
+        for method in RPC_METHODS:
+            if re.search("List|Roots|Get|Nodes|Dump", method):
+                expect(f"{method} with a token", "too many" not in ask(ROOT_TOKEN, method))
+        expect("no method has taken from the reserved half", waiting_queries() <= 50_000)
+        expect_served(SERVER, "RPC calls wait")
+    with step("snapshot connections"), Crowd() as crowd:
+        def save(token):
+            return crowd.send(SERVER, 8300, b"\x05" + pack({"Op": 0, "Datacenter": "dc1", "Token": token}))
+
+        for token in ("", STRANGER) * 2:
+            crowd.send(SERVER, 8300, b"\x05")
+            read_until(save(token), b"Error")
+        expect("an archive", b"\x1f\x8b" in read_until(save(ROOT_TOKEN), b"\x1f\x8b"))
+
+
+def grpc_calls(requests):
+    """An HTTP/2 connection with a call for each path, token and message; None stands for a message that never comes."""
+    def frame(kind, flags, stream, payload):
+        return struct.pack(">IBBI", len(payload), kind, flags, stream)[1:] + payload
+
+    data = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(4, 0, 0, b"")
+    for stream, (path, token, message) in zip(itertools.count(1, 2), requests):
+        fields = {":method": "POST", ":scheme": "http", ":path": path, ":authority": "a", "content-type": "application/grpc",
+                  "x-consul-token": token}
+        data += frame(1, 4, stream, "".join(f"\0{len(name):c}{name}{len(text):c}{text}" for name, text in fields.items()).encode())
+        if message is not None:
+            data += frame(0, 1, stream, struct.pack(">BI", 0, len(message)) + message)
+    return data
+
+
+def grpc_services():
+    start(SERVER, files=FEW_FILES)
+    expect("the table of services", len(GRPC_METHODS) > 12)
+    roots = grpc_calls([("/hashicorp.consul.connectca.ConnectCAService/WatchRoots", ROOT_TOKEN, b"")])
+    with step("the gRPC port"), Crowd() as crowd:
+        watching = crowd.send(SERVER, 8502, roots)
+        expect("the roots", b"CERTIFICATE" in read_until(watching, b"CERTIFICATE"))
+        with doomed_token() as token:
+            walk = grpc_calls(itertools.product(GRPC_METHODS, ("", STRANGER, token), (b"", None)))
+            for _ in range(FEW_FILES):
+                crowd.send(SERVER, 8502, walk)
+        eventually("a new call", lambda: b"CERTIFICATE" in read_until(crowd.send(SERVER, 8502, roots), b"CERTIFICATE"), 30, 0.2)
+        expect("the earlier call", still_open({"open": watching}, 0.1), ["open"])
+    with step("the server port"), Crowd() as crowd:
+        def subscription(token):
+            return b"\x08\x01\x1a%c%s\x52\x08\x0a\x06consul" % (len(token), token.encode())
+
+        for token in ("", STRANGER):
+            crowd.send(SERVER, 8300, b"\x08" + grpc_calls([*itertools.product(GRPC_METHODS, [token], (subscription(token), None))] * 60))
+        line = crowd.send(SERVER, 8300, b"\x08" + grpc_calls([("/subscribe.StateChangeSubscription/Subscribe", "", subscription(ROOT_TOKEN))]))
+        expect("a subscription", b"serfHealth" in read_until(line, b"serfHealth"))
+
+
+def rates():
+    start(SERVER, '-hcl=limits { request_limits { mode = "enforcing" read_rate = 2 write_rate = 2 } }')
+    for method, refusal in (("GET", 429), ("PUT", 503)):
+        with step(f"the rate of {method}"):
+            statuses = [attempt(SERVER, method, f"/v1/kv/x?token={token}").status for token in ["", STRANGER] * 30 + [ROOT_TOKEN] * 5]
+            expect("the limit", refusal in statuses)
+            expect("requests with a token", statuses[-5:], [200] * 5)
+
+
+def refusals():
+    start(SERVER, sink="rotate_bytes = 20000 rotate_max_files = 1")
+    with step("refusals are short, are counted beyond their budget, and displace no write"), Crowd() as crowd:
+        connection = connect(SERVER)
+        for _ in range(20):
+            exchange(connection, "PUT", "/v1/txn", [{"KV": {"Verb": "set", "Key": "<" * 3900}}] * 128)
+        for _ in range(400):
+            exchange(connection, "PUT", "/v1/kv/" + "k" * 500)
+        for token in ("", "", STRANGER):
+            for method, path in ROUTES:
+                read_until(crowd.ask(SERVER, token, re.sub("/x$", f"/{STRANGER}", path), method), b"\n")
+        crowd.send(SERVER, 8300, rpc_calls(itertools.product(RPC_METHODS, ("", "", STRANGER))))
+        eventually("a count", lambda: any("audit.suppressed" in line for line in audit_lines(SERVER)))
+        with doomed_token() as token:
+            call(SERVER, "kv/last", 1, token=token)
+        eventually("a refusal of a valid token", lambda: any('"last"' in line for line in audit_lines(SERVER)))
+        lines = audit_lines(SERVER)
+        expect("the longest line", max(map(len, lines)) <= 4096)
+        rows = [json.loads(line) for line in lines]
+        done = [row for row in rows if row["result"] == "ok" and row["interface"] != "agent"]
+        expect("the first write", (done[0]["operation"], done[0]["target"]), ("kv.set", "x"))
+        others = [row for row in done if row["accessor"] != done[0]["accessor"]]
+        expect("no request evades the budget, whose rest fits one line at most", len(others) <= 1, seen=others)
+
+
+def disk():
+    start(SERVER)
+    with step("the logs leave room for Raft"):
+        def free():
+            return os.statvfs(SERVER).f_bavail * os.statvfs(SERVER).f_frsize
+
+        ballast = pathlib.Path(SERVER, "ballast")
+        ballast.write_bytes(bytes(free() - (5 << 20)))
+        logs = [pathlib.Path(SERVER, name) for name in ("audit.json", "agent.txt")]
+        sizes = [path.stat().st_size for path in logs]
+        call(SERVER, "kv/refused", 1, token=STRANGER)
+        expect("a write", call(SERVER, "kv/waits", 1))
+        eventually("the error", lambda: "reserved for Raft" in pathlib.Path(f"{SERVER}.log").read_text())
+        expect("the sizes of the logs", [path.stat().st_size for path in logs], sizes)
+        ballast.unlink()
+        until("the line of the write", lambda: any('"waits"' in line for line in audit_lines(SERVER)))
+
+
+SCENARIOS = {scenario.__name__: scenario for scenario in (http_routes, streams, rpc_methods, grpc_services, rates, refusals, disk)}
+
+
+def play(name):
+    os.chdir(Run.folder)
+    SCENARIOS[name]()
+
+
+if __name__ == "__main__":
+    resource.setrlimit(resource.RLIMIT_NOFILE, (4096, 4096))
+    sys.exit(run_scenarios(sys.argv[1:] or SCENARIOS, play, keep=False))
