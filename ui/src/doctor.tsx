@@ -16,10 +16,17 @@ export interface Finding {
 
 export const DOCTOR_MS = 5000;
 
-/** Critical findings first. An older agent has no such route, and so no findings. */
+/** These checks report what has failed, and the others mostly what will. */
+const OUTAGES = ["leader", "server"];
+const urgency = ({ Check, Severity }: Finding) => 2 * Number(Severity === "critical") + Number(OUTAGES.includes(Check));
+
+/** Backticks enclose commands and settings. */
+const withCode = (text: string) => text.split(/`([^`]*)`/).map((part, at) => (at % 2 ? <code>{part}</code> : part));
+
+/** The most urgent findings first. An older agent has no such route, and so no findings. */
 export async function readFindings(signal: AbortSignal) {
   const report = await unlessMissing(read<{ Findings: Finding[] | null }>("operator/doctor", signal));
-  return { value: (report?.value.Findings ?? []).sort((a, b) => Number(b.Severity === "critical") - Number(a.Severity === "critical")) };
+  return { value: (report?.value.Findings ?? []).sort((a, b) => urgency(b) - urgency(a)) };
 }
 
 export const needsAction = ({ Severity }: Finding) => Severity !== "advice";
@@ -33,8 +40,8 @@ function list(findings: Finding[]) {
         <li class={"finding " + Severity}>
           {Severity !== "advice" && <Mark of={Severity} />}
           <div>
-            <p><b>{Message}</b> {Node && <a href={to("nodes", Node)}>{Node}</a>} <span class="kind">{Check}</span></p>
-            <p class="remedy">{Remedy}</p>
+            <p><b>{withCode(Message)}</b> {Node && <a href={to("nodes", Node)}>{Node}</a>} <span class="kind">{Check}</span></p>
+            <p class="remedy">{withCode(Remedy)}</p>
           </div>
         </li>
       ))}

@@ -43,11 +43,12 @@ export default {
       { Check: "setting", Severity: "advice", Node: "", Message: "No audit log", Remedy: "Add an audit block" },
       { Check: "disk", Severity: "warning", Node: "server-2", Message: "<img src=x> is nearly full", Remedy: "Free some space" },
       { Check: "certificate", Severity: "critical", Node: "server-1", Message: "The certificate has expired", Remedy: "Renew it" },
+      { Check: "server", Severity: "warning", Node: "server-3", Message: "The server is down", Remedy: "Run `discoveryd agent`" },
     ];
     await page.route("**/v1/operator/doctor*", (route) => route.fulfill({ json: { Findings } }));
     await navigate(page, "overview");
-    await shows(page, "h1", "2 cluster warnings");
-    assert.deepEqual(await page.locator(".remedy:visible").allTextContents(), ["Renew it", "Free some space"]);
+    await shows(page, "h1", "3 cluster warnings");
+    assert.deepEqual(await page.locator(".remedy:visible").allTextContents(), ["Renew it", "Run discoveryd agent", "Free some space"]);
     await page.getByText("1 recommendation").click();
     await page.getByText("Add an audit block").waitFor();
     assert.equal(await page.locator("img").count(), 0);
