@@ -20,6 +20,11 @@ Status ConsoleLog::open(LogFile::Options options) {
   return {};
 }
 
+Status ConsoleLog::health() {
+  const std::lock_guard lock(mutex_);
+  return file_ ? file_->last_write() : Status();
+}
+
 Status ConsoleLog::open(Syslog::Options options) {
   Result<Syslog> syslog = Syslog::open(std::move(options));
   if (!syslog.ok()) return syslog.status();

@@ -26,6 +26,9 @@ class ConsoleLog final : public LogSink {
   /// Also writes to the system's log; errors as Syslog::open().
   Status open(Syslog::Options options);
 
+  /// The result of the last write to the file.
+  Status health();
+
   void write(Level level, std::string_view unit, std::string_view message) noexcept override;
   bool wants(Level level) const noexcept override { return level >= least_.load(std::memory_order_relaxed); }
 

@@ -196,6 +196,7 @@ class AgentProcess {
             .site = ui::bundle(),
             .add_grpc_services = add_grpc_services,
             .check_override = make_override_check(),
+            .log_health = [this] { return log_->health(); },
             .default_loops = env::default_loop_count()};
   }
 

@@ -51,6 +51,8 @@ struct AgentHost {
   std::function<std::shared_ptr<void>(const GrpcParts& parts)> add_grpc_services{};
   /// Checks Envoy overrides on write. Called on any loop.
   model::OverrideCheck check_override{};
+  /// The result of the last write to the program's log file. Called on the loop.
+  std::function<Status()> log_health{};
   /// The number of event loops, unless the configuration sets it.
   std::size_t default_loops = 1;
 };

@@ -476,6 +476,7 @@ class WholeAgent final : public AgentStack {
   env::BackgroundTask backup_task_{env_, "backup", [this] { return backups_.health(); }};
   env::BackgroundTask audit_task_{env_, "audit", [this] { return audit_->health(); }};
   env::BackgroundTask tls_task_{env_, "tls", [this] { return tls_.trial(); }};
+  env::BackgroundTask log_task_{env_, "log", host_.log_health};
   Doctor doctor_;
   Watches watches_;
   std::shared_ptr<void> grpc_services_;

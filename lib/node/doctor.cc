@@ -1,6 +1,7 @@
 #include "lib/node/doctor.h"
 
 #include <algorithm>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -18,6 +19,7 @@
 #include "lib/node/exposure.h"
 #include "lib/node/host_facts.h"
 #include "lib/node/server_metrics.h"
+#include "lib/node/state_checks.h"
 
 namespace discovery::node {
 namespace {
@@ -77,6 +79,15 @@ std::string cluster_conflict(const Pools* pools, const server::Server* server) {
   return conflict;
 }
 
+/// These details can name services, config entries or keys.
+void drop_names(diagnosis::Condition& condition) {
+  using enum diagnosis::Symptom;
+  for (const auto symptom : {kCatalogSync, kReplication, kPeering, kLeaderWrites, kProxy, kReload, kExtension,
+                             kKeyServer, kHistorySize, kOtherTask}) {
+    if (condition.symptom == symptom) condition.detail.clear();
+  }
+}
+
 std::vector<model::Finding> to_findings(const std::vector<diagnosis::Problem>& problems) {
   std::vector<model::Finding> findings;
   findings.reserve(problems.size());
@@ -89,7 +100,17 @@ std::vector<model::Finding> to_findings(const std::vector<diagnosis::Problem>& p
 
 }  // namespace
 
-Doctor::Doctor(Parts parts) : parts_(std::move(parts)), timer_(parts_.env.make_timer()) {}
+Doctor::Doctor(Parts parts) : parts_(std::move(parts)), timer_(parts_.env.make_timer()) {
+  if (parts_.server == nullptr) return;
+  const auto add = [this](std::string_view name, auto poll) {
+    state_checks_.emplace_back(parts_.env, name, std::bind_front(std::move(poll), std::cref(*parts_.server)));
+  };
+  add("ca", check_mesh_ca);
+  add("extension", check_envoy_extensions);
+  add("jwks", check_key_servers);
+  add("state", check_state_size);
+  add("history", HistoryOverflowCheck());
+}
 
 void Doctor::start() { check(); }
 
@@ -106,12 +127,29 @@ Async<std::vector<model::Finding>> Doctor::diagnose(const Call& call) {
   bounded.timeout = kServerTimeout;
   // The continuation uses nothing of the agent, which may be stopping by then.
   return Async<Findings>::pending([this, bounded](Async<Findings>::Callback done) {
-    auto finish = [agents = survey(true), time = now(),
+    std::vector<diagnosis::AgentFacts> agents = survey(true);
+    if (!may_read_all_names(bounded)) std::ranges::for_each(agents.front().conditions, drop_names);
+    auto finish = [agents = std::move(agents), time = now(),
                    done = std::move(done)](const Result<model::ClusterState>& cluster) mutable {
       done(to_findings(diagnosis::diagnose({std::move(agents), raft_facts(cluster, time)}, time)));
     };
     parts_.control.cluster(bounded).then(std::move(finish));
   });
+}
+
+/// The caller's token has just been resolved, so the answer comes at once. Otherwise it counts as no.
+bool Doctor::may_read_all_names(const Call& call) const {
+  const auto allowed = std::make_shared<bool>(false);
+  model::Read read;
+  read.call = call;
+  parts_.state.query(model::GetIdentity{}, std::move(read))
+      .then([allowed](const Result<model::Answer>& answer) {
+        if (!answer.ok()) return;
+        const acl::IdentityPtr who = model::identity_in(*answer);
+        *allowed = !who || (who->rights->allows_all(acl::Resource::kService, acl::Access::kRead) &&
+                            who->rights->allows_all(acl::Resource::kKey, acl::Access::kRead));
+      });
+  return *allowed;
 }
 
 /// Each agent logs its own conditions, and only servers what concerns the cluster.

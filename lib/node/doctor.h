@@ -1,6 +1,7 @@
 #pragma once
 
 #include <chrono>
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -15,6 +16,7 @@
 #include "lib/agent/local/config.h"
 #include "lib/cluster/server/server.h"
 #include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/env/background_task.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/metrics/registry.h"
 #include "lib/model/agent/finding.h"
@@ -54,6 +56,7 @@ class Doctor {
 
  private:
   void check();
+  bool may_read_all_names(const Call& call) const;
   /// Checks this agent, announces the result, and returns its facts followed by those of the others.
   std::vector<diagnosis::AgentFacts> survey(bool includes_others);
   std::vector<diagnosis::Condition> check_self();
@@ -71,6 +74,7 @@ class Doctor {
   std::optional<diagnosis::Severity> disk_severity_;
   model::AuthorityPtr authority_;  ///< from which `mesh_certificates_` were read
   std::vector<diagnosis::Certificate> mesh_certificates_;
+  std::list<env::BackgroundTask> state_checks_;
   ImplicitRights rights_;
   unsigned resolving_ = 0;
   const std::unique_ptr<env::Timer> timer_;

@@ -119,6 +119,10 @@ def break_sync():
     register_and_revoke(node, service)
     node.write("agent/check/fail/service:web")
     yield node
+    node.write("acl/policy", {"Name": "doctor", "Rules": 'operator = "read"'})
+    operator = node.write("acl/token", {"Policies": [{"Name": "doctor"}]})["SecretID"]
+    expect("who sees the name", ["service web" in node.ask("GET", "operator/doctor", token=each).text
+                                 for each in ("root", operator)], [True, False])
     node.write("agent/service/register", service)
     yield node
 
@@ -222,6 +226,65 @@ def break_backup():
     block(pathlib.Path("backups"))
     yield node
     os.remove("backups")
+    yield node
+
+
+def fill_log_disk(disk, node):
+    fill(disk)
+    for number in range(100):
+        node.write("agent/service/register", {"Name": f"service-{number}"})
+    yield node
+    (disk / "filler").unlink()
+    node.write("agent/service/register", {"Name": "last"})
+    yield node
+
+
+def break_audit():
+    disk = make_disk("audit", "1m")
+    yield from fill_log_disk(disk, Node(audit={"enabled": True, "sink": {"main": {"path": f"{disk}/audit.json"}}}))
+
+
+def break_log():
+    disk = make_disk("logs", "1m")
+    yield from fill_log_disk(disk, Node(log_file=f"{disk}/"))
+
+
+def break_tls():
+    def files(datacenter):
+        process.run(DAEMON, "tls", "cert", "create", "-server", f"-dc={datacenter}", f"-output={datacenter}")
+        return {"internal_rpc": {"ca_file": "consul-agent-ca.pem", "cert_file": f"{datacenter}.pem", "verify_incoming": True,
+                                 "key_file": f"{datacenter}-key.pem", "verify_outgoing": True, "verify_server_hostname": True}}
+
+    node = Node(tls=files("east"))
+    yield node
+    node.configure(tls=files("dc1"))
+    node.write("agent/reload")
+    yield node
+
+
+def write_and_delete(entry):
+    node = Node()
+    node.write("config", {"Name": "web", **entry})
+    yield node
+    node.write(f"config/{entry['Kind']}/web", method="DELETE")
+    yield node
+
+
+def break_extension():
+    arguments = {"ProxyType": "connect-proxy", "Listener": "inbound", "Script": "function envoy_on_request(h) end"}
+    return write_and_delete({"Kind": "service-defaults", "EnvoyExtensions": [{"Name": "builtin/lua", "Arguments": arguments}]})
+
+
+def break_jwks():
+    return write_and_delete({"Kind": "jwt-provider", "JSONWebKeySet": {"Remote": {"URI": "https://127.0.2.1/keys"}}})
+
+
+def break_history():
+    node = Node()
+    process.run(DAEMON, "kv", "history-policy", "set", f"-http-addr={node.address}:8500", "-max-bytes=100000", "config/")
+    node.write("kv/config/a", "x" * 200_000)
+    yield node
+    node.write("kv/config/a", method="DELETE")
     yield node
 
 

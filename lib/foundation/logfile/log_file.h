@@ -43,7 +43,8 @@ class LogFile {
   /// kPermissionDenied.
   Status append(std::string_view& lines);
   /// Appends a line, which is lost if it cannot be written.
-  void write(std::string_view line) { (void)append(line); }
+  void write(std::string_view line) { last_write_ = append(line); }
+  const Status& last_write() const noexcept { return last_write_; }
   /// Closes the file if another program has moved or deleted it, and returns whether it did.
   bool follow_path();
   /// So many more bytes of the current file do not count toward `max_bytes`.
@@ -78,6 +79,7 @@ class LogFile {
   std::string extension_;  // with its dot
   std::string current_;
   Descriptor file_;
+  Status last_write_;
   std::chrono::system_clock::time_point begun_{};
   std::int64_t written_ = 0, exempt_ = 0;
   std::uint64_t generation_ = 0;
