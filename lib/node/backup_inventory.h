@@ -45,6 +45,7 @@ class BackupInventory {
   Status open(std::uint64_t epoch);
   const BackupStore& store() const { return *store_; }
   bool shares_raft_disk() const { return disk_ && disk_->holds_raft; }
+  bool has_own_disk() const { return disk_ && !disk_->holds_raft; }
 
   void list(const Then& then);
   bool is_listed(const BackupName& name) const;

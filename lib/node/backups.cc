@@ -235,8 +235,8 @@ void Backups::watch(Duration due, Duration disk_due) {
     if (env_.clock().monotonic() >= due) return attempt();
     if (env_.clock().monotonic() < disk_due) return watch(due, disk_due);
     inventory_->make_room(0, unix_now(), [this, due](const Status& room) {
-      const Duration pause = room.ok() ? Duration::zero() : kFirstRetry;
-      watch(due, inventory_->shares_raft_disk() ? env_.clock().monotonic() + pause : due);
+      const Duration pause = room.ok() && inventory_->shares_raft_disk() ? Duration::zero() : kFirstRetry;
+      watch(due, inventory_->has_own_disk() ? due : env_.clock().monotonic() + pause);
     });
   };
   timer_->start(std::clamp(due - env_.clock().monotonic(), Duration::zero(), kWatchInterval),

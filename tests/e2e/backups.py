@@ -388,7 +388,7 @@ def small_disk(_):
     eventually("the schedule resumes", lambda: server.metric("last_success") > 0, 60)
     pathlib.Path("small/backups").rename("small/hidden")
     pathlib.Path("small/other").write_bytes(bytes(shutil.disk_usage("small").free - 16 * MIB))
-    time.sleep(3)  # a shortage in which nothing can be deleted
+    time.sleep(3)  # the check must outlast a disk that cannot be measured
     pathlib.Path("small/hidden").rename("small/backups")
     eventually("space is also freed between backups", lambda: shutil.disk_usage("small").free > 24 * MIB, 60)
     server.kill()
