@@ -77,8 +77,8 @@ class Crowd(contextlib.ExitStack):
         return line
 
     def ask(self, address, token, path, method="GET"):
-        head = f"{method} {path} HTTP/1.1\r\nHost: a\r\nConnection: close\r\nX-Consul-Token: {token}\r\nContent-Length: 2\r\n\r\n{{}}"
-        return self.send(address, 8500, head.encode())
+        head = f"{method} {path} HTTP/1.1\r\nHost: a\r\nConnection: close\r\nX-Consul-Token: {token}\r\n"
+        return self.send(address, 8500, head.encode() + b"Content-Length: 2\r\n\r\n{}")
 
 
 def read_until(line, wanted):
@@ -171,9 +171,10 @@ def streams():
         with step(f"{address}: subscriptions of pages"), Crowd() as crowd:
             expect_served(address, "pages close")
             for page in range(16):
-                read_until(crowd.ask(address, "", LIVE + "?" + "&".join(f"watch={n}+service+-+{page}-{n}" for n in range(64))), b"\n")
+                wishes = "&".join(f"watch={n}+service+-+{page}-{n}" for n in range(64))
+                read_until(crowd.ask(address, "", f"{LIVE}?{wishes}"), b"\n")
             expect_served(address, "pages subscribe")
-            expect("a page without room is told", b"too many watches" in first_result(address, f"{LIVE}?watch=1+service+-+more", ""))
+            expect("the error on a page", b"too many watches" in first_result(address, f"{LIVE}?watch=1+service+-+more", ""))
         with step(f"{address}: log streams"), Crowd() as crowd:
             policy = call(SERVER, "acl/policy", {"Name": address[-2:], "Rules": 'agent_prefix "" { policy = "read" }'})
             call(SERVER, "acl/token/00000000-0000-0000-0000-000000000002", {"Policies": [{"ID": policy["ID"]}]})
@@ -246,7 +247,8 @@ def grpc_calls(requests):
     for stream, (path, token, message) in zip(itertools.count(1, 2), requests):
         fields = {":method": "POST", ":scheme": "http", ":path": path, ":authority": "a", "content-type": "application/grpc",
                   "x-consul-token": token}
-        data += frame(1, 4, stream, "".join(f"\0{len(name):c}{name}{len(text):c}{text}" for name, text in fields.items()).encode())
+        block = "".join(f"\0{len(name):c}{name}{len(text):c}{text}" for name, text in fields.items())
+        data += frame(1, 4, stream, block.encode())
         if message is not None:
             data += frame(0, 1, stream, struct.pack(">BI", 0, len(message)) + message)
     return data
@@ -270,8 +272,10 @@ def grpc_services():
             return b"\x08\x01\x1a%c%s\x52\x08\x0a\x06consul" % (len(token), token.encode())
 
         for token in ("", STRANGER):
-            crowd.send(SERVER, 8300, b"\x08" + grpc_calls([*itertools.product(GRPC_METHODS, [token], (subscription(token), None))] * 60))
-        line = crowd.send(SERVER, 8300, b"\x08" + grpc_calls([("/subscribe.StateChangeSubscription/Subscribe", "", subscription(ROOT_TOKEN))]))
+            calls = list(itertools.product(GRPC_METHODS, [token], (subscription(token), None)))
+            crowd.send(SERVER, 8300, b"\x08" + grpc_calls(calls * 60))
+        subscribe = ("/subscribe.StateChangeSubscription/Subscribe", "", subscription(ROOT_TOKEN))
+        line = crowd.send(SERVER, 8300, b"\x08" + grpc_calls([subscribe]))
         expect("a subscription", b"serfHealth" in read_until(line, b"serfHealth"))
 
 
@@ -279,7 +283,8 @@ def rates():
     start(SERVER, '-hcl=limits { request_limits { mode = "enforcing" read_rate = 2 write_rate = 2 } }')
     for method, refusal in (("GET", 429), ("PUT", 503)):
         with step(f"the rate of {method}"):
-            statuses = [attempt(SERVER, method, f"/v1/kv/x?token={token}").status for token in ["", STRANGER] * 30 + [ROOT_TOKEN] * 5]
+            statuses = [attempt(SERVER, method, f"/v1/kv/x?token={token}").status
+                        for token in ["", STRANGER] * 30 + [ROOT_TOKEN] * 5]
             expect("the limit", refusal in statuses)
             expect("requests with a token", statuses[-5:], [200] * 5)
 
@@ -327,7 +332,7 @@ def disk():
         until("the line of the write", lambda: any('"waits"' in line for line in audit_lines(SERVER)))
 
 
-SCENARIOS = {scenario.__name__: scenario for scenario in (http_routes, streams, rpc_methods, grpc_services, rates, refusals, disk)}
+SCENARIOS = {one.__name__: one for one in (http_routes, streams, rpc_methods, grpc_services, rates, refusals, disk)}
 
 
 def play(name):

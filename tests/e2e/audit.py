@@ -135,9 +135,11 @@ def log_in(subject, claimed):
     call(CLIENT, "acl/auth-method", {"Name": "sso", "Type": "jwt", "Config": {"JWTValidationPubKeys": [key]}})
     call(CLIENT, "acl/role", {"Name": "writers", "Policies": [{"Name": "app"}]})
     call(CLIENT, "acl/binding-rule", {"AuthMethod": "sso", "BindType": "role", "BindName": "writers"})
-    text = encode(b'{"alg":"RS256"}') + "." + encode(json.dumps({"sub": subject, "iat": int(time.time()), "exp": int(time.time()) + 600}).encode())
+    claims = {"sub": subject, "iat": int(time.time()), "exp": int(time.time()) + 600}
+    text = encode(b'{"alg":"RS256"}') + "." + encode(json.dumps(claims).encode())
     signature = subprocess.check_output(["openssl", "dgst", "-sha256", "-sign", "issuer.pem"], input=text.encode())
-    return ask("POST", "acl/login", {"AuthMethod": "sso", "BearerToken": f"{text}.{encode(signature)}", "Meta": {"user": claimed}}, "").value
+    login = {"AuthMethod": "sso", "BearerToken": f"{text}.{encode(signature)}", "Meta": {"user": claimed}}
+    return ask("POST", "acl/login", login, "").value
 
 
 def check_subjects(leader):
@@ -149,7 +151,7 @@ def check_subjects(leader):
     expect("a write", call(CLIENT, "kv/app/personal", 1, token=secret))
     expect("the logout", ask("POST", "acl/logout", token=secret).status, 200)
     for name in ("client.audit", f"{leader}.audit"):
-        expect("the login's rights", grants(line(name, operation="acl.login", holder="user-1", id=accessor)), ["grant.role writers"])
+        expect("its rights", grants(line(name, operation="acl.login", holder="user-1", id=accessor)), ["grant.role writers"])
         line(name, target="app/personal", accessor=accessor, subject="user-1")
         line(name, operation="acl.logout", subject="user-1")
     version = call(CLIENT, "kv-history/versions/app/personal")[0]
@@ -163,7 +165,8 @@ def check_grants(leader):
     call(CLIENT, "config", {"Kind": "service-intentions", "Name": "c", "Sources": [{"Name": "a", "Action": "deny"}]})
     for name in ("client.audit", f"{leader}.audit"):
         for wanted, granted in (({"target": token["AccessorID"]}, "grant.policy global-management"),
-                                ({"operation": "acl.policy.set", "result": "ok"}, 'grant.rule key_prefix "app/" { policy = "write" }'),
+                                ({"operation": "acl.policy.set", "result": "ok"},
+                                 'grant.rule key_prefix "app/" { policy = "write" }'),
                                 ({"operation": "acl.role.set"}, "grant.policy app"),
                                 ({"operation": "acl.binding-rule.set", "holder": "sso"}, "grant.role writers"),
                                 ({"operation": "intention.set"}, "intention.allow a -> b"),
@@ -292,7 +295,8 @@ def check_rotation():
     line("rotated/audit.json", operation="agent.reload", interface="agent", result="ok")
     process.terminate()
     process.wait()
-    expect("after the file was moved, and at the stop", [row["target"] or row["operation"] for row in lines("rotated/audit.json")],
+    expect("after the file was moved, and at the stop",
+           [row["target"] or row["operation"] for row in lines("rotated/audit.json")],
            ["audit.reopen", "last", "agent.reload", "audit.stop"])
 
 

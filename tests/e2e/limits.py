@@ -19,6 +19,7 @@ from harness.check import PATIENCE, eventually, expect, workspace
 from harness.network import connect, exchange, request
 
 CONFIG = {"telemetry": {"prometheus_retention_time": "1h", "disable_hostname": True}, "check_update_interval": "0s",
+          "audit": {"enabled": True, "sink": {"main": {"path": "/dev/null"}}},
           "limits": {"http_max_conns_per_client": 80,
                      "request_limits": {"mode": "permissive", "read_rate": -1, "write_rate": 0.1}}}
 STREAMS = 64

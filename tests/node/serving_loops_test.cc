@@ -146,7 +146,7 @@ TEST_CASE("a server that falls behind sheds writes, and recovers", "[loops]") {
 }
 
 TEST_CASE("a shed write uses none of the rate limit, on any loop", "[loops]") {
-  ServingFleet fleet(GENERATE(1, 4), /*write_rate=*/60);  // a burst of 600
+  ServingFleet fleet(GENERATE(1, 4), /*write_rate=*/120);  // a burst of 600 without a token
   const std::size_t leader = fleet.leader;
   fleet.world.set_link({.min_delay = 20ms, .max_delay = 20ms});
   std::vector<Fleet::Waiting<http1::ClientResponse>> writes;
