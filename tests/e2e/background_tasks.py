@@ -293,6 +293,13 @@ def check_task(name):
         until(f"the finding and the gauge of {node.name}", lambda node=node: node.reports(name), (failing, failing), within=60)
 
 
+def check_damaged_ca_key():
+    lines = pathlib.Path("consul-agent-ca-key.pem").read_text().splitlines()[1:-1]
+    node = Node(connect={"ca_config": {"private_key": "".join(lines)}})
+    until("the finding, before anybody asks for a leaf", lambda: node.reports("ca"), (True, True), within=60)
+    expect("it is not quoted", lines[0] not in str(node.findings()) + node.ask("GET", "agent/connect/ca/leaf/web").text)
+
+
 def check_exposure():
     ip("address add 10.0.0.1/32 dev lo")
     server = Node(acl=ACL)
@@ -318,8 +325,9 @@ def scenario():
     rows = pathlib.Path(ROOT, "lib/agent/diagnosis/symptoms.cc").read_text().split("\n    {")
     names = {row.split('"')[3] for row in rows if "TaskRule{" in row}
     expect("the table is understood", names > UNIT_TESTED)
-    with concurrent.futures.ThreadPoolExecutor(len(names)) as pool:
+    with concurrent.futures.ThreadPoolExecutor(len(names) + 2) as pool:
         cases = {name: pool.submit(check_task, name) for name in sys.argv[1:] or sorted(names - UNIT_TESTED)}
+        cases["a damaged CA key"] = pool.submit(check_damaged_ca_key)
         cases["exposure"] = pool.submit(check_exposure)
         for name, case in cases.items():
             with step(name):

@@ -122,6 +122,11 @@ CertificateAuthority::CertificateAuthority(env::Env& env, const state::Store& st
               .cross_sign = std::bind_front(&CertificateAuthority::cross_sign_root, this),
               .sign_in_primary = options_.primary.empty() ? nullptr : options_.sign_in_primary}) {
   warn_of_unused_files(env_, options_, config());
+  // The first root is made on demand, but supplied settings are tried at once.
+  const Result<model::CaRules> rules = model::check_ca_rules(config().config);
+  const bool may_fail = !rules.ok() || !rules->private_key.empty() || !rules->root_cert.empty();
+  if (may_fail && options_.enabled && options_.primary.empty() && !vault_.in_use())
+    await([](const Status&) {});
   prune_later();
 }
 

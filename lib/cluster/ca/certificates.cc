@@ -37,12 +37,13 @@ Result<std::string> self_signed(const RootPlan& plan, const std::string& private
   return tls::make_root_certificate(subject, private_key);
 }
 
-/// A text without a key is shown, since it is none.
+/// Quotes the text, as Consul does, only if it is too short to be a damaged key.
 Status no_key(const std::string& text) {
-  const bool is_pem = text.find("-----BEGIN ") != std::string::npos;
-  return invalid_argument(
-      "error generating CA: error parsing private key" +
-      (is_pem ? ": it cannot be read" : " " + base::go_quote(text) + ": no PEM-encoded data found"));
+  constexpr std::size_t kLongestQuoted = 16;
+  return invalid_argument("error generating CA: error parsing private key" +
+                          (text.size() > kLongestQuoted
+                               ? ": it cannot be read"
+                               : " " + base::go_quote(text) + ": no PEM-encoded data found"));
 }
 
 Status wrong_place(std::string_view what, const std::string& theirs, const std::string& ours) {

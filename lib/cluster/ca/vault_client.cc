@@ -311,9 +311,8 @@ void VaultClient::plan_renewal(Duration ttl, bool renewable) {
   renewable_ = renewable;
   renewal_failure_ = {};
   const bool at_maximum = !config_.login && ttl < std::exchange(full_ttl_, ttl);
-  if (at_maximum) renewal_failure_ = error("the token has reached its maximum TTL");
-  if (!config_.login && !renewable && ttl > Duration::zero())
-    renewal_failure_ = error("the token is not renewable");
+  constexpr Duration kNotice = std::chrono::days(7);
+  if (at_maximum && ttl <= kNotice) renewal_failure_ = error("the token has reached its maximum TTL");
   if (config_.login) {
     wants_login_ = !renewable || ttl <= full_ttl_ / 2;
   } else if (at_maximum && !std::exchange(wants_login_, true)) {
@@ -322,7 +321,11 @@ void VaultClient::plan_renewal(Duration ttl, bool renewable) {
                          base::format_go_duration(ttl) +
                          "; replace it with a periodic token or an auth method");
   }
-  if (ttl == Duration::zero() || (!renewable && !config_.login)) return renewal_->cancel();
+  if (ttl == Duration::zero()) return renewal_->cancel();
+  if (!renewable && !config_.login)
+    return renewal_->start(std::max(ttl - kNotice, Duration::zero()), [this] {
+      renewal_failure_ = error("the token is not renewable, and expires within a week");
+    });
   renewal_->start(std::max(ttl / 2, kMinTokenPause), [this] { renew(); });
 }
 
