@@ -11,6 +11,7 @@
 #include <discovery/watch.h>
 
 #include "lib/api/host_callback.h"
+#include "lib/foundation/base/exiting.h"
 #include "lib/foundation/base/fork_mark.h"
 #include "lib/foundation/base/intrusive_list.h"
 
@@ -115,6 +116,7 @@ struct Channel::Impl {
 
   /// Held while a callback of on_change() runs: who cancels waits for it, unless it is the callback itself.
   std::recursive_mutex running;
+  int deliveries = 0;                              ///< how often deliver() holds it
   std::optional<StaleAfterFork> stale_after_fork;  ///< destroyed before the views
 
   void show(View view, std::atomic<const Published*>& current);
@@ -122,6 +124,7 @@ struct Channel::Impl {
   Next take_waiting();
   bool wants_delivery() const { return !posted && !cancelled && (callback != nullptr || waiting); }
   Result<Delivery> take();
+  void release_other_threads(const Status& cause);
 };
 
 /// Lets readers find `view`, and frees what none of them has any more.
@@ -153,6 +156,22 @@ Result<Channel::Delivery> Channel::Impl::take() {
   }
   has_news = false;
   return Delivery{newest, std::exchange(delivered, newest)};
+}
+
+/// A callback has called exit(), so no delivery will begin or end. A global may join a thread that waits
+/// here.
+void Channel::Impl::release_other_threads(const Status& cause) {
+  std::vector<Next> waiters;
+  {
+    const std::lock_guard lock(mutex);
+    if (waiting) waiters.push_back(std::exchange(waiting, nullptr));
+    for (FirstWaiter& waiter : std::exchange(waiting_first, {})) waiters.push_back(std::move(waiter.done));
+  }
+  for (Next& done : waiters) {
+    if (done.allows_any_thread()) done(cause);
+  }
+  const std::unique_lock own(running, std::try_to_lock);
+  for (; own.owns_lock() && deliveries > 0; --deliveries) running.unlock();
 }
 
 Channel::Channel(std::shared_ptr<Executor> executor, View first)
@@ -229,6 +248,7 @@ void Channel::close(Status status, View last) {
     if (last && impl_->newest) impl_->newest = std::move(last);
     impl_->closed = status;
   }
+  if (base::loop_is_exiting()) impl_->release_other_threads(status);
   post_delivery();
   answer_first(std::move(status));
 }
@@ -256,6 +276,10 @@ void Channel::post_delivery() {
 
 void Channel::deliver() {
   const std::lock_guard running(impl_->running);
+  struct Count {
+    int& deliveries;
+    ~Count() { --deliveries; }
+  } const count{++impl_->deliveries};
   std::unique_lock lock(impl_->mutex);
   impl_->posted = false;
   if (!impl_->wants_delivery() || !(impl_->has_news || impl_->trouble || impl_->closed)) return;

@@ -3,6 +3,7 @@
 #include <pthread.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <cstdlib>
 #include <future>
 #include <memory>
@@ -62,6 +63,7 @@ int end_callback_thread() {
 /// Further callbacks would wait for the mutex.
 void exit_in_callback(bool of_watch) {
   static std::mutex mutex;
+  static std::atomic<bool> started = false;
   static const std::jthread kReader([](const std::stop_token& stop) {
     while (!stop.stop_requested()) (void)global_service.agent->kv().get("k").get();
   });
@@ -73,8 +75,16 @@ void exit_in_callback(bool of_watch) {
       });
     std::exit(0);  // NOLINT(concurrency-mt-unsafe): what is tested
   };
-  auto watch = global_service.agent->registry().watch("a");
-  of_watch ? watch.on_change(leave) : global_service.agent->kv().put("first", "x").then(leave);
+  static const std::jthread kWatcher([=] {
+    auto quiet = global_service.agent->registry().watch("none");
+    auto watch = global_service.agent->registry().watch("a");
+    started.wait(false);
+    of_watch ? watch.on_change(leave) : global_service.agent->kv().put("first", "x").then(leave);
+    while (quiet.next().get().ok()) {
+    }
+  });
+  started = true;
+  started.notify_one();
   pause();
 }
 
