@@ -88,7 +88,11 @@ bool BackupInventory::is_own(const std::string& name) const {
 void BackupInventory::protect_newest(Duration period, const Done& done) {
   const auto newest =
       std::find_if(index_.rbegin(), index_.rend(), [this](const auto& row) { return is_own(row.first); });
-  if (newest == index_.rend()) return done();
+  // Of several restores in one period, only the first protects an archive.
+  const auto is_kept = [this, now = to_unix_seconds(env_.clock().wall())](const auto& row) {
+    return now < row.second.kept_until && is_own(row.first);
+  };
+  if (newest == index_.rend() || std::ranges::any_of(index_, is_kept)) return done();
   newest->second.kept_until = to_unix_seconds(env_.clock().wall() + period);
   save_index(done);
 }

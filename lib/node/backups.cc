@@ -232,7 +232,8 @@ void Backups::wait(Duration delay) { watch(env_.clock().monotonic() + delay, /*d
 /// space.
 void Backups::watch(Duration due, Duration disk_due) {
   const auto look = [this, due, disk_due](const Result<std::uint64_t>& restores) {
-    if (restores.ok() && std::exchange(restores_, *restores) != *restores) return on_restore();
+    if (restores.ok() && std::exchange(restores_, *restores) != *restores)
+      return start_over(/*protect=*/true);
     if (env_.clock().monotonic() >= due) return attempt();
     if (env_.clock().monotonic() < disk_due) return watch(due, disk_due);
     inventory_->make_room(0, unix_now(), [this, due](const Status& room) {
@@ -242,13 +243,6 @@ void Backups::watch(Duration due, Duration disk_due) {
   };
   timer_->start(std::clamp(due - env_.clock().monotonic(), Duration::zero(), kWatchInterval),
                 [this, look] { source_.restores().then(lifetime_.guard(look)); });
-}
-
-void Backups::on_restore() {
-  const Duration now = env_.clock().monotonic();
-  const bool protect = now >= next_protection_;
-  if (protect) next_protection_ = now + interval_;
-  start_over(protect);
 }
 
 /// After a restore, no stored backup holds the state, and the newest one may be needed to undo it.

@@ -67,7 +67,6 @@ class Backups {
   void succeed(const BackupName& verified, std::uint64_t unix_seconds);
   void wait(Duration delay);
   void watch(Duration due, Duration disk_due);
-  void on_restore();
   void start_over(bool protect);
   void fail(const Status& why);
   void report(const Status& why);
@@ -93,7 +92,6 @@ class Backups {
   std::uint64_t retries_ = 0;
   std::uint64_t restores_ = 0;
   Duration attempt_started_{};
-  Duration next_protection_{};  ///< of several restores in an interval, only the first protects a backup
   std::optional<Duration> unsaved_since_;    ///< the start or the last restore, until the next success
   std::optional<Duration> leader_deadline_;  ///< when the wait for a leader is next reported
   Index previous_index_ = 0;
