@@ -56,12 +56,13 @@ struct NameChecker {
   }
 
   /// A service may also exist only as a config entry. An empty `datacenter` is that of the request.
-  void check_services(NameSet names, const std::string& datacenter) {
+  void check_services(NameSet names, const std::string& datacenter, const std::string& except_kind = {}) {
     for (const auto& [path, having] :
          {std::pair("/v1/catalog/services", "Name"), std::pair("/v1/config/service-resolver", "Redirect"),
           std::pair("/v1/config/service-resolver", "Failover"),
           std::pair("/v1/config/service-splitter", "Name"), std::pair("/v1/config/service-router", "Name"),
           std::pair("/v1/config/service-defaults", "Destination")}) {
+      if (path == "/v1/config/" + except_kind) continue;
       if (names.empty()) return;
       const Result<rapidjson::Document> json =
           read({.path = path, .query = datacenter.empty() ? Query() : Query{{"dc", datacenter}}});
@@ -111,6 +112,7 @@ void print_review(Context& context, ApiClient& client, const model::Review& revi
     checker.check_listed(names, "/v1/config/" + kind, kind + " entry");
   for (const auto& [gateway, names] : review.listeners) checker.check_listeners(names, gateway);
   checker.check_services(review.services, "");
+  if (!review.own_service.empty()) checker.check_services({review.own_service}, "", review.own_kind);
   const NameSet datacenters =
       checker.check_listed(review.datacenters, "/v1/catalog/datacenters", "datacenter", "");
   for (const auto& [datacenter, names] : review.remote_services) {

@@ -266,6 +266,9 @@ def unknown_names():
             ("service-defaults", "web", {"Protocol": "http", "Mode": "transparnet", "MeshGateway": {"Mode": "locl"}},
              ["transparnet", "locl"]),
             ("service-defaults", "web", {"Protocol": "HTTP", "Mode": "direct", "MeshGateway": {"Mode": "local"}}, []),
+            ("service-defaults", "wbe", {"Protocol": "http"}, ['service "wbe"']),
+            ("service-splitter", "wbe", {"Splits": [{"Weight": 100}]}, ['service "wbe"']),
+            ("service-splitter", "wbe", {"Splits": [{"Weight": 100, "Service": "web"}]}, []),
             ("service-defaults", "new", {"Protocol": "htpp"}, ['service "new"', "htpp"]),
             ("exported-services", "default",
              {"Services": [{"Name": "new", "Consumers": [{"Peer": "west"}, {"Peer": "wset"}, {"Partition": "p"}]}]},
@@ -273,6 +276,7 @@ def unknown_names():
             ("api-gateway", "door", {"Listeners": [listener]}, ['service "door"', '"stie"', '"oss"']),
             ("http-route", "r", {"Parents": [{"Name": "door", "SectionName": each} for each in ("main", "mian")]}, ['"mian"']),
             ("jwt-provider", "sso", {"JSONWebKeySet": {"Remote": {"URI": "https://localhost/"}}}, ["TrustedCA"]),
+            ("jwt-provider", "sso", {"JSONWebKeySet": {"Remote": {"URI": "http://keys.invalid/"}}}, ["HTTPS"]),
         ):
             warnings = warnings_of(agent, "config", "write", "-", text=json.dumps({"Kind": kind, "Name": name, **fields}))
             contains(warnings, *parts)

@@ -221,6 +221,21 @@ struct Reviewer {
   }
 };
 
+bool reaches_own_service(const ConfigEntry& entry) {
+  const auto is_own = [&](const Part& target) {
+    return !target.has("Service") || target.text("Service") == entry.name;
+  };
+  if (entry.kind->name == kServiceSplitter)
+    return std::ranges::any_of(entry.root().records("Splits"), is_own);
+  if (entry.kind->name != kServiceRouter) return false;
+  for (const Part& route : entry.root().records("Routes")) {
+    if (is_own(route.record("Destination"))) return true;
+    const Part match = route.record("Match").record("HTTP");
+    if (!match || match.text("PathPrefix") == "/") return false;
+  }
+  return true;  // by the default route
+}
+
 }  // namespace
 
 Review review(const ConfigEntry& entry) {
@@ -231,12 +246,17 @@ Review review(const ConfigEntry& entry) {
       (entry.kind->name == kServiceDefaults && !root.has("Destination")) ||
       (entry.kind->name == kServiceResolver && !root.has("Redirect") && !root.has("Failover")))
     add_name(reviewer.result.services, entry.name);
+  if (reaches_own_service(entry)) {
+    reviewer.result.own_kind = entry.kind->name;
+    reviewer.result.own_service = entry.name;
+  }
   if (entry.kind->name == kJwtProvider && is_empty_key_set(root.record("JSONWebKeySet")))
     reviewer.warn("JSONWebKeySet", "has no keys, so no token is accepted");
   if (entry.kind->name == kJwtProvider && lacks_trusted_ca(root.record("JSONWebKeySet")))
-    reviewer.warn("JSONWebKeySet.Remote",
-                  "has no JWKSCluster.TLSCertificates.TrustedCA, so the key server is not verified, and "
-                  "whoever impersonates it can forge tokens");
+    reviewer.warn(
+        "JSONWebKeySet.Remote",
+        "has no JWKSCluster.TLSCertificates.TrustedCA, or no HTTPS, so the key server is not verified, and "
+        "whoever impersonates it can forge tokens");
   if (entry.kind->name != kServiceIntentions) return std::move(reviewer.result);
   add_name(reviewer.result.services, entry.name);
   std::set<std::pair<std::string, std::string_view>> sources;

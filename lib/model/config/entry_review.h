@@ -18,6 +18,8 @@ struct Review {
   std::set<std::string> services{}, peers{}, datacenters{};
   /// More names, by their datacenter, their peer, their kind of config entry, and their API gateway.
   std::map<std::string, std::set<std::string>> remote_services{}, imported_services{}, entries{}, listeners{};
+  /// The entry's own kind and name, if it sends traffic to that service.
+  std::string own_kind{}, own_service{};
 };
 
 Review review(const ConfigEntry& entry);

@@ -101,8 +101,10 @@ bool lacks_trusted_ca(const Part& keys) {
   const Part remote = keys.record("Remote");
   const std::optional<KeyServer> server = key_server(remote.text("URI"));
   const Part ca = remote.record("JWKSCluster").record("TLSCertificates").record("TrustedCA");
-  return server && server->tls && !ca.has("Filename") && !ca.has("EnvironmentVariable") &&
-         !ca.has("InlineString") && !ca.has("InlineBytes");
+  if (server && !server->tls)
+    return server->host != "localhost" && server->host != "127.0.0.1" && server->host != "::1";
+  return server && !ca.has("Filename") && !ca.has("EnvironmentVariable") && !ca.has("InlineString") &&
+         !ca.has("InlineBytes");
 }
 
 Status check_usable_key_set(const Part& keys) {

@@ -26,7 +26,7 @@ std::optional<KeyServer> key_server(std::string_view uri);
 /// Whether a `JSONWebKeySet` is a local one without keys. That is valid, but cannot be sent to Envoy.
 bool is_empty_key_set(const Part& keys);
 
-/// Whether a `JSONWebKeySet` is fetched over HTTPS without verifying the server.
+/// Whether a `JSONWebKeySet` is fetched over the network without verifying the server.
 bool lacks_trusted_ca(const Part& keys);
 
 /// kInvalidArgument, beginning with the field's path below `JSONWebKeySet`, if Envoy cannot use the key set.
