@@ -5,11 +5,11 @@
 #include <span>
 #include <string_view>
 
+#include "lib/agent/local/anti_entropy.h"
 #include "lib/cluster/gossip/remote_error.h"
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/ip_address.h"
 #include "lib/foundation/base/reason.h"
-#include "lib/foundation/base/retry.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/node/cluster_probe.h"
 #include "lib/node/exposure.h"
@@ -627,7 +627,7 @@ void Pools::tell_place() {
   parts_.backend.apply(std::move(command))
       .then([this, place, life = lifetime_.token()](const Result<model::Outcome>& outcome) {
         if (life.expired()) return;
-        coordinate_task_.report(base::is_outage(outcome.status()) ? Status() : outcome.status());
+        coordinate_task_.report(agent::is_transient(outcome.status()) ? Status() : outcome.status());
         if (outcome.ok()) {
           told_place_ = place;
         } else {

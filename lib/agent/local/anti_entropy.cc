@@ -86,6 +86,10 @@ bool is_refusal(const Status& status) noexcept {
   return is_denied(status) || status.code() == Code::kInvalidArgument;
 }
 
+bool is_transient(const Status& status) noexcept {
+  return base::is_outage(status) || status.code() == Code::kResourceExhausted;
+}
+
 AntiEntropy::AntiEntropy(env::Env& env, model::Backend& backend, LocalState& state, std::string node_name,
                          const Options& options)
     : env_(env),
@@ -388,15 +392,12 @@ Status AntiEntropy::status() const {
 }
 
 Status AntiEntropy::first_refusal() const {
-  const auto passes = [](const Status& status) {
-    return base::is_outage(status) || status.code() == Code::kResourceExhausted;
-  };
   for (const auto& [id, failure] : failures_) {
-    if (!passes(failure.status))
+    if (!is_transient(failure.status))
       return {failure.status.code(),
               (id.empty() ? "the node" : "service " + id) + ": " + failure.status.message()};
   }
-  return passes(compare_failure_) ? Status() : compare_failure_;
+  return is_transient(compare_failure_) ? Status() : compare_failure_;
 }
 
 void AntiEntropy::retry(const std::string& id) {

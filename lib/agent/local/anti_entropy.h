@@ -27,6 +27,8 @@ namespace discovery::agent {
 
 /// Whether the servers rejected a change, so that repeating it does not help.
 bool is_refusal(const Status& status) noexcept;
+/// An outage or overload, which all agents would report at once.
+bool is_transient(const Status& status) noexcept;
 
 /// Makes the catalog follow the agent's services and checks: tells it of each change at once, and compares
 /// everything now and then (https://developer.hashicorp.com/consul/docs/architecture/anti-entropy).
@@ -95,7 +97,6 @@ class AntiEntropy {
   };
 
   bool waits_for_node(const SyncUnit& unit) const { return !node_denied_ && state_.needs_node_first(unit); }
-  /// Leaves out outages and overload, which all agents would report at once.
   Status first_refusal() const;
   void start_pushes();
   void start_push(SyncUnit& unit, Push&& push);

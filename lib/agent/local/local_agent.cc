@@ -426,6 +426,9 @@ void NodeAgent::expire() {
   armed_.reset();
   while (const auto due = state_.take_due(now())) {
     if (!due->note.empty()) env_.log().write(Level::kWarn, "agent", due->note);
+    // The saved deadline has some slack.
+    if (kept_until_.contains(due->expired_check))
+      keep_state(due->expired_check, true, [](const Result<Unit>&) {});
     if (due->unit != nullptr) sync_.push(*due->unit);
     if (store_) store_->commit(nullptr);
   }

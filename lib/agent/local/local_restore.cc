@@ -85,7 +85,8 @@ std::optional<LocalState::LastWord> NodeAgent::recall(const std::string& id) {
   }
   before_restart_.check_statuses.erase(id);  // the report counts, also if it has expired
   StoredState& state = kept.mapped();
-  if (state.expires <= env_.clock().wall() || !model::is_check_status(state.status)) return std::nullopt;
+  if (!model::is_check_status(state.status)) return std::nullopt;
+  if (state.expires <= env_.clock().wall()) return LocalState::LastWord{std::string(model::kCritical), {}};
   kept_until_[id] = state.expires;
   return LocalState::LastWord{std::move(state.status), std::move(state.output),
                               state.expires - env_.clock().wall()};
@@ -117,11 +118,10 @@ Status NodeAgent::load() {
   // Files are applied first, and must not take the port of a service that is yet to be restored.
   for (const StoredService& stored : kept_.services)
     before_restart_.stored_ports[stored.service.id.str()] = stored.service.port;
-  std::erase_if(before_restart_.check_statuses,
-                [now = env_.clock().wall().time_since_epoch()](const auto& saved) {
-                  return saved.second.expires != 0 &&
-                         saved.second.expires <= std::chrono::ceil<std::chrono::seconds>(now).count();
-                });
+  const auto now = std::chrono::ceil<std::chrono::seconds>(env_.clock().wall().time_since_epoch()).count();
+  for (auto& [id, saved] : before_restart_.check_statuses) {
+    if (saved.expires != 0 && saved.expires <= now) saved.status = model::kCritical;
+  }
   for (auto& state : kept_.states) {
     std::string id = state.check_id;
     kept_states_.insert_or_assign(std::move(id), std::move(state));
@@ -152,6 +152,7 @@ void NodeAgent::restore() {
 RestartState NodeAgent::restart_state() const {
   RestartState state;
   for (const auto& [id, check] : state_.checks()) {
+    if (check.record && check.is_unproven && check.denied) state.refused_checks.push_back(id);
     const auto initial = initial_until_.find(id);
     if (!check.record || check.kind == CheckKind::kMaintenance ||
         (check.kind == CheckKind::kTtl && initial == initial_until_.end()))

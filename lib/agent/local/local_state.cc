@@ -271,7 +271,8 @@ Result<SyncUnit*> LocalState::register_service(ServiceSpec spec, Duration now) {
   if (spec.replace_existing_checks || moves_to_file) unwanted = unit.checks;
   if (moves_to_file)
     std::erase_if(unwanted, [this](const std::string& id) {
-      return checks_.at(id).kind == model::CheckKind::kMaintenance;
+      return checks_.at(id).kind == model::CheckKind::kMaintenance ||
+             checks_.at(id).origin == model::Origin::kConfig;
     });
   for (const CheckSpec& check : spec.checks) {
     unwanted.erase(check.id);
@@ -373,7 +374,7 @@ std::optional<DueChange> LocalState::take_due(Duration now) {
     check.successes = 0;
     SyncUnit* unit = set_state(check, model::kCritical, health::expired_output(check.last_report), now,
                                evidence_of(check, model::kCritical));
-    if (unit != nullptr) return DueChange{unit, "Check missed TTL, is now critical: check=" + *id};
+    if (unit != nullptr) return DueChange{unit, "Check missed TTL, is now critical: check=" + *id, *id};
   }
   if (const auto id = reaping_.take_due(now)) {
     const std::string service = checks_.find(*id)->second.service_id.str();
@@ -422,6 +423,9 @@ void LocalState::add_check(SyncUnit& unit, const CheckSpec& spec, Shape shape, D
     // Checks from the data directory are added before the node is in sync.
     check.is_unproven = node_in_sync_ && spec.origin != model::Origin::kConfig &&
                         (shape != Shape::kMaintenance || unit.id.empty());
+    if (options_.before_restart != nullptr &&
+        std::ranges::binary_search(options_.before_restart->refused_checks, id))
+      check.is_unproven = check.denied = spec.origin != model::Origin::kConfig;
   }
   if (!known || (spec.origin != model::Origin::kConfig && check.token != spec.token)) {
     check.in_catalog = false;

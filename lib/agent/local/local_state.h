@@ -117,6 +117,7 @@ struct Push {
 struct DueChange {
   SyncUnit* unit = nullptr;  ///< what to push
   std::string note;          ///< for the log; empty if it is nothing to speak of
+  std::string expired_check{};
 };
 
 /// The agent's services and checks. Pure. A change costs O(log n), whatever there is beside it.
@@ -146,7 +147,7 @@ class LocalState {
     UniqueFunction<void(const std::string&)> check_removed = [](const std::string&) {};
     /// Told the id of each own service that is gone.
     UniqueFunction<void(const std::string&)> service_removed = [](const std::string&) {};
-    /// The status of a check that is not a TTL check has changed, or SyncUnit::central_maintenance.
+    /// The status of a check that is not a TTL check has changed, or something else of RestartState.
     UniqueFunction<void()> status_changed = [] {};
     /// What the agent knew before it was started. It outlives the state, and is empty after the start.
     const RestartState* before_restart = nullptr;

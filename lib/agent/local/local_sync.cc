@@ -152,6 +152,7 @@ void LocalState::push_applied(SyncUnit& unit, const Push& push) {
     const auto found = checks_.find(id);
     if (found == checks_.end()) continue;
     found->second.in_catalog = !push.removal;
+    if (found->second.denied && found->second.is_unproven) options_.status_changed();
     found->second.denied = found->second.is_unproven = false;
   }
 }
@@ -164,7 +165,9 @@ bool LocalState::push_denied(SyncUnit& unit, const Push& push) {
   }
   bool borrows = false;
   for (const std::string& id : push.checks) {
-    if (const auto found = checks_.find(id); found != checks_.end()) found->second.denied = true;
+    if (const auto found = checks_.find(id);
+        found != checks_.end() && !std::exchange(found->second.denied, true) && found->second.is_unproven)
+      options_.status_changed();
     if (push.has_check_token) {
       borrows |= push_with_service_token(unit, id);
     } else if (unit.service && !push.whole && has_failed(unit, id)) {

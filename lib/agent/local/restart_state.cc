@@ -20,6 +20,7 @@ void describe(Archive& archive, R& state) {
   archive.field("CheckStatuses", state.check_statuses);
   archive.field("SidecarPorts", state.sidecar_ports);
   archive.field("CentralMaintenance", state.central_maintenance, {.omit_empty = true});
+  archive.field("RefusedChecks", state.refused_checks, {.omit_empty = true});
 }
 
 RestartStateFile::RestartStateFile(env::Env& env, std::string path, std::function<RestartState()> collect)

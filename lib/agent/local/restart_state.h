@@ -6,6 +6,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "lib/foundation/env/background_task.h"
 #include "lib/foundation/env/env.h"
@@ -24,6 +25,7 @@ struct RestartState {
   std::map<std::string, std::int64_t> sidecar_ports{};  ///< by service ID
   std::map<std::string, std::int64_t> stored_ports{};   ///< of registrations in the data directory; not saved
   std::map<std::string, model::HealthCheck> central_maintenance{};  ///< of withdrawn services, by their ID
+  std::vector<std::string> refused_checks{};                        ///< sorted IDs; see OwnCheck::is_unproven
 };
 
 /// Keeps a RestartState in one file, which is rewritten on a worker after each change. Without the file,

@@ -165,6 +165,37 @@ TEST_CASE("A restart neither extends nor shortens a TTL", "[persistence]") {
   CHECK(m.check("c")->status == "critical");
 }
 
+TEST_CASE("A restart revives no TTL that has just expired", "[persistence]") {
+  Machine m;
+  m.ok(m.agent->register_check(ttl_check("c", 1h), {}));
+  m.ok(m.agent->update_check("c", "passing", "fine", {}));
+  m.world.run_for(1h + 1s);
+  m.crash();
+  CHECK(m.check("c")->status == "critical");
+}
+
+void refuse_deleted_token(Machine& m) {
+  m.catalog.fate = [&m, judged = m.catalog.tokens.size()]() mutable {
+    const bool is_command = std::exchange(judged, m.catalog.tokens.size()) != m.catalog.tokens.size();
+    return is_command && m.catalog.tokens.back() == "deleted"
+               ? Status(Code::kUnauthenticated, "ACL not found")
+               : Status();
+  };
+}
+
+TEST_CASE("A check that the servers have refused stays out of the catalog after a restart", "[persistence]") {
+  Machine m;
+  refuse_deleted_token(m);
+  model::CheckSpec check = ttl_check("c", 1s);
+  check.token = "deleted";
+  m.ok(m.agent->register_check(check, {}));
+  for (int restarts = 0; restarts < 2; ++restarts) {
+    m.restart();
+    m.world.run_for(5min);
+    CHECK_FALSE(m.catalog.checks.contains("c"));
+  }
+}
+
 TEST_CASE("The central maintenance of a withdrawn service outlives a restart", "[persistence]") {
   Machine m;
   model::ServiceSpec spec = service_of("web", 1, {ttl_check("ttl", 24h)});
@@ -175,12 +206,7 @@ TEST_CASE("The central maintenance of a withdrawn service outlives a restart", "
   central.check_id = id;
   central.type = "central-maintenance";
   m.ok(m.agent->update_check("service:web", "passing", "", {}));
-  m.catalog.fate = [&m, judged = m.catalog.tokens.size()]() mutable {
-    const bool is_command = std::exchange(judged, m.catalog.tokens.size()) != m.catalog.tokens.size();
-    return is_command && m.catalog.tokens.back() == "deleted"
-               ? Status(Code::kUnauthenticated, "ACL not found")
-               : Status();
-  };
+  refuse_deleted_token(m);
   m.ok(m.agent->update_check("service:web", "critical", "", {}));
   m.restart();
   REQUIRE_FALSE(m.catalog.checks.contains(id));
