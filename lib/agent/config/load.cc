@@ -182,6 +182,7 @@ Result<LoadedConfig> complete(const Merge& merge, const Sources& sources, const 
   if (Status status = check_data_dir(loaded.config); !status.ok()) return status;
   if (Status status = check_open_files(loaded.config, host); !status.ok()) return status;
   share_open_files(loaded.config, host);
+  warn_of_jwt_reuse(loaded.config, loaded.warnings);
   loaded.refusal = refuse_what_is_missing(loaded.config, merge);
   return loaded;
 }

@@ -19,7 +19,7 @@ struct Missing {
   bool (*asked)(const agent::Config&, const Merge&) = nullptr;
 };
 
-bool forbids_jwt_reuse(const agent::Config& config, const Merge&) {
+bool forbids_jwt_reuse(const agent::Config& config) {
   const hcl::Value::Object* stanza = config.auto_config.authorizer.as_object();
   if (!config.auto_config.authorizes || stanza == nullptr) return false;
   return std::ranges::any_of(*stanza, [](const hcl::Member& member) {
@@ -39,10 +39,6 @@ constexpr Missing kMissing[] = {
        return config.auto_config.enabled &&
               std::any_of(servers.begin(), servers.end(), cloud::is_provider_entry);
      }},
-    {"auto_config.authorization.static",
-     "allow_reuse = false is not supported: a JWT is accepted any number of times until it expires",
-     "remove allow_reuse, bind each JWT to one node with claim_assertions, and give it a short lifetime",
-     &forbids_jwt_reuse},
     {"connect.ca_provider", "the provider \"aws-pca\" is not supported",
      "use \"vault\", or the built-in CA (\"consul\"), which keeps its root key in the Raft log",
      [](const agent::Config& config, const Merge&) {
@@ -57,6 +53,13 @@ constexpr Missing kMissing[] = {
 };
 
 }  // namespace
+
+void warn_of_jwt_reuse(const agent::Config& config, std::vector<std::string>& warnings) {
+  if (!forbids_jwt_reuse(config)) return;
+  warnings.emplace_back(
+      "auto_config.authorization.static.allow_reuse = false has no effect: a JWT is accepted until it "
+      "expires; bind each to one node with claim_assertions, and give it a short lifetime");
+}
 
 Status refuse_what_is_missing(const agent::Config& config, const Merge& merge) {
   std::string text;
