@@ -14,6 +14,7 @@
 #include "lib/foundation/base/user_text.h"
 #include "lib/foundation/env/posix_files.h"
 #include "lib/net/tls/certificate.h"
+#include "lib/net/tls/connection.h"
 
 namespace discovery::node {
 namespace {
@@ -83,6 +84,17 @@ std::vector<agent::TlsStanza> stanzas_in_use(const agent::Config& config) {
 /// The errno value that reading would fail with, or 0.
 int read_error(const std::string& path) { return ::access(path.c_str(), R_OK) == 0 ? 0 : errno; }
 
+/// Loads a certificate with its key, as the agent does. Skips pipes, which can be read only once.
+Status load_pair(const agent::TlsStanza& stanza) {
+  for (const std::string* path : {&stanza.cert_file, &stanza.key_file}) {
+    if (std::error_code ignored; read_error(*path) != 0 || !std::filesystem::is_regular_file(*path, ignored))
+      return {};
+  }
+  const auto context = tls::Context::create(
+      {.verify = false, .cert_file = stanza.cert_file, .key_file = stanza.key_file, .serves = true});
+  return context.status();
+}
+
 }  // namespace
 
 /// A bundle may hold retired CAs, so only the chain up to its anchor counts. If the issuer is not in the
@@ -124,6 +136,7 @@ Result<std::vector<std::string>> check_tls_files(const agent::Config& config) {
     if (read_error(tls.cert_file) == 0 && read_error(tls.key_file) == ENOENT)
       return invalid_argument("the certificate " + tls.cert_file + " has no key: key_file " +
                               (tls.key_file.empty() ? "is not set" : tls.key_file + " does not exist"));
+    if (Status status = load_pair(tls); !status.ok()) return status;
     for (const std::string* path : {&tls.ca_file, &tls.ca_path, &tls.cert_file, &tls.key_file}) {
       if (const int error = path->empty() ? 0 : read_error(*path); error != 0)
         warnings.insert("cannot check " + *path + ": " + std::generic_category().message(error));
