@@ -4,6 +4,7 @@
 import os
 import re
 import shutil
+import subprocess
 from pathlib import Path
 
 from harness import process
@@ -70,17 +71,59 @@ def check_renewal():
 
 
 def check_single_use_jwt():
-    for value, expected in ("false", 1), ("true", 0):
+    for value, warns in ("false", True), ("true", False):
         Path("jwt.hcl").write_text(f'auto_config {{ authorization {{ enabled = true static {{ jwks_url = "https://localhost" '
                                    f"allow_reuse = {value} }} }} }}")
         status, text = cli("validate", "debian/server-2", "jwt.hcl")
-        expect(f"allow_reuse = {value}", status == expected and ("allow_reuse" in text) == bool(expected), seen=text)
+        expect(f"allow_reuse = {value}", status == 0 and ("allow_reuse" in text) == warns, seen=text)
+
+
+def check_full_disk():
+    os.mkdir("small")
+    process.run("mount", "-t", "tmpfs", "-o", "size=64k", "tmpfs", "small")
+    Path("small/notes").write_text("not from secure")
+    for root in "small", "small/c":
+        refused("space", root, "10.0.0.1", "10.0.0.2", "10.0.0.3")
+
+
+def check_wrong_key():
+    secure("wrong", "10.0.0.1")
+    shutil.copy("wrong/server-1/agent-key.pem", "wrong/client")
+    status, text = cli("validate", "wrong/client")
+    expect("validate refuses a client that cannot start", status == 1 and "agent-key.pem" in text, seen=text)
+
+
+def check_own_data_dir():
+    secure("own", "10.0.0.1")
+    Path("base.hcl").write_text('data_dir = "/dev/null"')
+    for earlier in "base.hcl", "-data-dir=/dev/null":
+        expect(f"{earlier} sets data_dir", "not a directory" in cli("validate", earlier, "own/server-1")[1])
+
+
+def check_dns_token():
+    server, client = "127.0.0.31", "127.0.0.32"
+    secure("dns", server)
+    secure("-add-server", "dns", "127.0.0.33")
+    management = Path("dns/management.token").read_text().strip()
+    start_agent("dns-server", server, "-config-dir=dns/server-1", join=())
+    start_agent("dns-client", client, "-config-dir=dns/client", join=())
+    for address in server, client:
+        wait_for(f"DNS at {address}", lambda at=address: subprocess.getoutput(
+            f"dig @{at} -p 8600 +short consul.service.consul") == server)
+    [token] = {re.search(r'dns = "(.*)"', path.read_text())[1] for path in Path("dns").glob("*/agent.hcl")}
+    at_server = f"-http-addr={server}:8500"
+    for command, *rest in ("kv get", "a"), ("acl token list",), ("services register", "-name=a"):
+        expect(f"the DNS token may not {command}", "403" in cli(*command.split(), at_server, f"-token={token}", *rest)[1])
+    accessor = call(server, "acl/token/self", token=token)["AccessorID"]
+    expect("delete", cli("acl", "token", "delete", at_server, f"-token={management}", f"-accessor-id={accessor}")[0], 0)
+    wait_for("advice on the revoked token",
+             lambda: "acl.tokens.dns" in cli("doctor", "-advice", at_server, f"-token={management}")[1])
 
 
 def check_directory_of_0_3():
     secure("-dc=east", "old", "127.0.0.11")
     for path in Path("old").glob("*/agent.hcl"):
-        path.write_text(re.sub(r"(node_name|data_dir|production|dns) = .*", "", path.read_text()))
+        path.write_text(re.sub(r"(node_name|production|dns) = .*", "", path.read_text()))
     os.remove("old/server-1/management.token")
     expect("validate takes -data-dir", cli("validate", "-data-dir=data", "old/server-1")[0], 0)
     secure("-renew", "old")
@@ -102,6 +145,10 @@ def scenario():
     check_hosts()
     check_renewal()
     check_single_use_jwt()
+    check_full_disk()
+    check_wrong_key()
+    check_own_data_dir()
+    check_dns_token()
     check_directory_of_0_3()
 
 

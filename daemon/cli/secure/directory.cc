@@ -15,16 +15,18 @@
 #include "daemon/cli/key_files.h"
 #include "daemon/cli/secure/plan.h"
 #include "lib/agent/config/load.h"
+#include "lib/agent/config/production.h"
 #include "lib/foundation/base/ip_address.h"
 #include "lib/foundation/base/user_text.h"
 #include "lib/foundation/env/posix_files.h"
 #include "lib/foundation/env/random.h"
+#include "lib/model/acl/initial_tokens.h"
 #include "lib/net/tls/trial.h"
 
 namespace discovery::cli::secure {
 namespace {
 
-/// The directory of a client without a name or token, which existing scripts complete themselves.
+/// The directory of a client without a name or agent token, which existing scripts complete themselves.
 constexpr const char* kBareClient = "client";
 
 struct Cluster {
@@ -102,6 +104,22 @@ Result<KeyPair> issue(const KeyPair& authority, const std::vector<std::string>& 
   return invalid_argument("the agents' ca.pem would refuse a certificate from this CA: " + status.message());
 }
 
+/// What a failed command may remove: those of `folder` and its entries `names` that do not exist yet.
+std::vector<std::string> absent_paths(const std::string& folder, const std::vector<std::string>& names) {
+  std::vector<std::string> paths{folder};
+  for (const std::string& name : names) paths.push_back(std::filesystem::path(folder) / name);
+  std::erase_if(paths, [](const std::string& path) {
+    std::error_code ignored;
+    return std::filesystem::symlink_status(path, ignored).type() != std::filesystem::file_type::not_found;
+  });
+  return paths;
+}
+
+void remove_paths(const std::vector<std::string>& paths) {
+  std::error_code ignored;
+  for (const std::string& path : paths) std::filesystem::remove_all(path, ignored);
+}
+
 Status write_agent(Context& context, const Cluster& cluster, const Machine& machine,
                    const TokenSource& token_for) {
   const Result<KeyPair> pair =
@@ -111,7 +129,7 @@ Status write_agent(Context& context, const Cluster& cluster, const Machine& mach
   const Result<std::string> token = token_for(machine.name, cluster.settings.datacenter);
   if (!token.ok()) return token.status();
   const Tokens tokens{*token, new_secret()};
-  const bool is_new = !is_taken(folder);
+  const std::vector<std::string> fresh = absent_paths(folder, {});
   Status status = env::PosixFiles().make_directory(folder);
   if (status.ok()) status = save_new(context, folder + "/ca.pem", cluster.trusted);
   if (status.ok()) status = save_pair(context, folder + "/agent", pair);
@@ -121,7 +139,7 @@ Status write_agent(Context& context, const Cluster& cluster, const Machine& mach
   if (status.ok())
     status =
         save_new(context, folder + "/agent.hcl", render_config(cluster.settings, machine, tokens, folder));
-  if (std::error_code ignored; !status.ok() && is_new) std::filesystem::remove_all(folder, ignored);
+  if (!status.ok()) remove_paths(fresh);
   return status;
 }
 
@@ -174,7 +192,8 @@ Status take_server_settings(const std::string& folder, const agent::Config& conf
               .gossip_key = config.encrypt,
               .join = config.lan.retry_join,
               .bootstrap_expect = config.bootstrap_expect,
-              .initial_management = config.acl.tokens.initial_management};
+              .initial_management = config.acl.tokens.initial_management,
+              .dns_token = config.acl.tokens.dns};
   return {};
 }
 
@@ -204,7 +223,7 @@ Result<Cluster> read_cluster(const std::string& root) {
 
 Result<agent::Config> read_agent_config(const std::string& folder) {
   config::Sources sources{.config_paths = {folder}};
-  sources.defaults.data_dir = kDataDirectory;
+  sources.defaults.data_dir = config::kDataDirectory;
   config::Host host = config::this_host();
   host.private_ipv4 = [] { return std::vector<std::string>{"127.0.0.1"}; };
   const Result<config::LoadedConfig> loaded = config::load_agent_config(sources, host);
@@ -226,7 +245,7 @@ Status create_cluster(Context& context, const std::string& root, const std::stri
       return invalid_argument(
           root + file + " already exists. To change that cluster, use -add-server, -add-client or -renew.");
   }
-  const std::string token = new_secret();
+  const std::string token = model::mark_for_dns_token(new_secret());
   const Result<KeyPair> authority = make_authority({}, "consul", kAuthorityDays);
   if (!authority.ok()) return authority.status();
   Cluster cluster{.root = root,
@@ -235,11 +254,17 @@ Status create_cluster(Context& context, const std::string& root, const std::stri
                   .settings = {.datacenter = datacenter,
                                .gossip_key = new_gossip_key(),
                                .bootstrap_expect = static_cast<int>(servers.size()),
-                               .initial_management = token},
+                               .initial_management = token,
+                               .dns_token = model::initial_dns_token(token)},
                   .machines = {Machine{.name = kBareClient}}};
   const Result<std::vector<Machine>> machines = plan_machines(context, cluster, true, servers);
   if (!machines.ok()) return machines.status();
-  for (const Machine& machine : *machines) cluster.settings.join.push_back(machine.host);
+  std::vector<std::string> entries{"ca.pem", "ca-key.pem", "management.token", kBareClient};
+  for (const Machine& machine : *machines) {
+    cluster.settings.join.push_back(machine.host);
+    entries.push_back(machine.name);
+  }
+  const std::vector<std::string> fresh = absent_paths(root, entries);
   Status status = env::PosixFiles().make_directory(root);
   if (status.ok()) status = save_pair(context, root + "/ca", authority);
   if (status.ok()) status = save_new(context, root + "/management.token", token + "\n");
@@ -247,7 +272,9 @@ Status create_cluster(Context& context, const std::string& root, const std::stri
   for (const Machine& machine : *machines) {
     if (status.ok()) status = write_agent(context, cluster, machine, always(token));
   }
-  return status;
+  if (status.ok()) return status;
+  remove_paths(fresh);
+  return {status.code(), status.message() + "; the new files were removed"};
 }
 
 Status add_agents(Context& context, const std::string& root, bool server, std::span<const std::string> hosts,
@@ -256,6 +283,9 @@ Status add_agents(Context& context, const std::string& root, bool server, std::s
   if (!cluster.ok()) return cluster.status();
   const Result<std::vector<Machine>> machines = plan_machines(context, *cluster, server, hosts);
   if (!machines.ok()) return machines.status();
+  if (server && cluster->settings.dns_token.empty())
+    warn(context,
+         "the first server has no acl.tokens.dns to copy; set one if the new server is to answer DNS");
   for (const Machine& machine : *machines) {
     if (Status status = write_agent(context, *cluster, machine, token_for); !status.ok()) return status;
   }

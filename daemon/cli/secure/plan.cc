@@ -96,9 +96,11 @@ std::string render_config(const Settings& settings, const Machine& machine, cons
   if (machine.server && settings.bootstrap_expect > 0)
     text += "bootstrap_expect = " + std::to_string(settings.bootstrap_expect) + "\n";
   text += line("node_name", machine.name) + line("bind_addr", machine.address);
-  text += line("datacenter", settings.datacenter) + line("data_dir", kDataDirectory);
+  text += line("datacenter", settings.datacenter);
   if (settings.domain != "consul") text += line("domain", settings.domain);
-  text += "production = true # backups, the audit log and Prometheus metrics\nretry_join = [";
+  text +=
+      "production = true # data in /var/lib/discoveryd, backups, the audit log and Prometheus "
+      "metrics\nretry_join = [";
   for (const std::string& server : settings.join)
     text += (text.ends_with('[') ? "" : ", ") + hcl_quote(server);
   text += "]\n" + line("encrypt", settings.gossip_key);
@@ -111,7 +113,8 @@ acl {
   tokens {
 )";
   if (machine.server) text += line("    initial_management", settings.initial_management);
-  text += line("    agent", tokens.agent) + line("    dns", tokens.agent);
+  text += line("    agent", tokens.agent);
+  text += line("    dns", machine.server || tokens.agent.empty() ? settings.dns_token : tokens.agent);
   text += line("    agent_recovery", tokens.recovery);
   text += R"(  }
 }

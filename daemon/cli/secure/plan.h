@@ -12,9 +12,6 @@
 
 namespace discovery::cli::secure {
 
-/// The state directory of the packaged systemd unit.
-inline constexpr const char* kDataDirectory = "/var/lib/discoveryd";
-
 /// One agent's machine.
 struct Machine {
   std::string name{};     ///< of its node and its directory
@@ -29,11 +26,12 @@ struct Settings {
   std::vector<std::string> join{};
   int bootstrap_expect = 0;
   std::string initial_management{};  ///< empty: servers do not install one
+  std::string dns_token{};           ///< of the servers, and of a client without an agent token
 };
 
 /// One agent's tokens.
 struct Tokens {
-  std::string agent{};  ///< also for DNS; empty: none
+  std::string agent{};  ///< empty: none
   std::string recovery{};
 };
 

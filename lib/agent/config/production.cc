@@ -22,7 +22,8 @@ void apply_production_defaults(agent::Config& config, const Merge& merge) {
   if (is_unset("telemetry.prometheus_retention_time"))
     config.telemetry.prometheus_retention_time = std::chrono::minutes(10);
   if (is_unset("telemetry.disable_hostname")) config.telemetry.disable_hostname = true;
-  if (config.dev_mode || config.data_dir.empty()) return;
+  if (config.dev_mode) return;
+  if (config.data_dir.empty()) config.data_dir = kDataDirectory;
   if (config.server && is_unset("snapshot_dir") && config.snapshot_dir.empty() &&
       config.snapshot_s3.bucket.empty())
     config.snapshot_dir = config.data_dir + "/backups";

@@ -9,7 +9,11 @@
 
 namespace discovery::config {
 
-/// Turns on backups, the audit log and Prometheus metrics, except where a source has its own setting.
+/// The state directory of the packaged systemd unit.
+inline constexpr const char* kDataDirectory = "/var/lib/discoveryd";
+
+/// Sets the data directory, and turns on backups, the audit log and Prometheus metrics, except where a source
+/// has its own setting.
 void apply_production_defaults(agent::Config& config, const Merge& merge);
 
 /// Whether a warning only repeats the value of `bootstrap_expect`.

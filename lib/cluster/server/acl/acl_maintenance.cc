@@ -6,6 +6,8 @@
 
 #include "lib/cluster/state/acl.h"
 #include "lib/model/acl/acl.h"
+#include "lib/model/acl/initial_tokens.h"
+#include "lib/model/acl/policy_templates.h"
 
 namespace discovery::server {
 namespace {
@@ -39,6 +41,24 @@ model::AclRecord finish(AclToken token) {
   return std::make_shared<const AclToken>(std::move(token));
 }
 
+/// Uses a plain policy, since the servers have not yet reported the feature level that templates need.
+void add_dns_token(const state::Snapshot& snapshot, const std::string& secret, std::chrono::nanoseconds now,
+                   env::Random& random, std::vector<model::Command>& commands) {
+  if (secret.empty() || state::find_token_by_secret(snapshot, secret)) return;
+  const model::PolicyTemplate& dns = *model::find_policy_template("builtin/dns");
+  const std::string id = env::random_uuid(random);
+  // A restored state may have a policy of any fixed name, with other rules.
+  model::AclPolicy policy{.id = id,
+                          .name = "initial-dns-" + id.substr(0, id.find('-')),
+                          .description = std::string(dns.description),
+                          .rules = dns.rules};
+  set_hash(policy);
+  commands.push_back(set(std::make_shared<const model::AclPolicy>(std::move(policy))));
+  AclToken token = make_token(env::random_uuid(random), secret, "Initial DNS Token", now);
+  token.policies = {{id, ""}};
+  commands.push_back(set(finish(std::move(token))));
+}
+
 std::vector<model::Command> first_acls(const state::Snapshot& snapshot, const AclOptions& options,
                                        std::chrono::nanoseconds now, env::Random& random) {
   std::vector<model::Command> commands;
@@ -50,6 +70,7 @@ std::vector<model::Command> first_acls(const state::Snapshot& snapshot, const Ac
   }
   if (!options.initial_management.empty() &&
       !state::find_token_by_secret(snapshot, options.initial_management)) {
+    add_dns_token(snapshot, model::initial_dns_token(options.initial_management), now, random, commands);
     AclToken token =
         make_token(env::random_uuid(random), options.initial_management, "Initial Management Token", now);
     token.policies = {{std::string(model::kGlobalManagement), ""}};
