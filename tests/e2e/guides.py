@@ -22,7 +22,7 @@ SERVERS = ("10.0.0.1", "10.0.0.2", "10.0.0.3")
 CLIENT = "10.0.0.17"
 SPARE = "10.0.0.4"
 # The first election, and requests that race it and are retried.
-BEFORE_ELECTION = "starting election|failed to sync .*(No cluster leader|ACL not found)|url=/v1/acl/token"
+BEFORE_ELECTION = "starting election|check=leader|failed to sync .*(No cluster leader|ACL not found)|url=/v1/acl/token"
 GUIDE = pathlib.Path(ROOT, "docs/security.md").read_text()
 SETUP, OPERATION = GUIDE.split("## Checking the cluster")
 
@@ -113,6 +113,41 @@ def check_refused_installations():
     expect("doctor after the refusals", outcome(host, "discoveryd doctor"), "")
 
 
+def check_unusable_installations():
+    """Root could use these files, but the unit cannot."""
+    shell(SPARE, f"discoveryd secure unusable {SPARE}")
+    for mode, setting, cause in (("600", 'log_level = "info"', "own.hcl"), ("644", 'data_dir = "/srv/data"', "ReadWritePaths"),
+                                 ("644", 'snapshot_dir = "/tmp/backups"', "ReadWritePaths")):
+        shell(SPARE, f"echo '{setting}' >/etc/discoveryd/own.hcl; chmod {mode} /etc/discoveryd/own.hcl")
+        text = outcome(SPARE, "discoveryd secure -install unusable/server-1")
+        expect(f"{setting} with mode {mode} is refused", cause in text and text.endswith("failed\n"), seen=text)
+        shell(SPARE, "rm /etc/discoveryd/own.hcl; test ! -e /etc/discoveryd/agent.pem")
+
+
+def check_interrupted_installation():
+    """The package's data must not meet the new configuration: that server would remain a cluster of its own."""
+    shell(SPARE, f"discoveryd secure interrupted {SPARE}; JOURNAL=package.log systemctl start discoveryd")
+    os.mkdir("crash")
+    pathlib.Path("crash/systemctl").write_text('#!/bin/sh\n[ "$1" != stop ] || kill -KILL $PPID\n')
+    os.chmod("crash/systemctl", 0o755)
+    outcome(SPARE, "PATH=$PWD/crash:$PATH discoveryd secure -install interrupted/server-1")
+    shell(SPARE, f"cmp /etc/discoveryd/discoveryd.hcl {ROOT}/packaging/discoveryd.hcl")
+
+
+def check_paused_agent():
+    [pid] = processes(CLIENT)
+    os.kill(pid, signal.SIGSTOP)
+    status = shell(CLIENT, "timeout -k 5 0.5 discoveryd secure -install cluster/app-1 >/dev/null || echo $?")
+    os.kill(pid, signal.SIGCONT)
+    expect("SIGTERM ends the wait for a paused agent", status, "124\n")
+
+
+def check_foreign_client():
+    shell(CLIENT, "discoveryd secure alien 10.0.0.9; cp -r cluster/app-1 stray; cp alien/client/agent*.pem stray")
+    text = outcome(CLIENT, "discoveryd secure -install -http-addr=127.0.0.1:1 stray")
+    expect("a foreign certificate is refused without the agent's help", "would refuse" in text and text.endswith("failed\n"), seen=text)
+
+
 def check_added_agents():
     first = SERVERS[0]
     shell(first, "discoveryd secure -add-server cluster spare.test; discoveryd secure -add-client cluster 10.0.0.18")
@@ -146,6 +181,10 @@ def scenario():
     assert json.loads(shell(CLIENT, lookup)) == []
     assert shell(CLIENT, "curl -so /dev/null -w '%{http_code}' -X PUT 127.0.0.1:8500/v1/kv/a") == "403"
     check_refused_installations()
+    check_unusable_installations()
+    check_interrupted_installation()
+    check_paused_agent()
+    check_foreign_client()
     check_added_agents()
 
     # A persisted token survives a reload. This one may read nothing.

@@ -1,5 +1,6 @@
 #include "daemon/cli/secure/install.h"
 
+#include <grp.h>
 #include <pwd.h>
 #include <unistd.h>
 
@@ -17,7 +18,9 @@
 #include "daemon/cli/secure/directory.h"
 #include "daemon/cli/secure/plan.h"
 #include "lib/agent/config/host.h"
+#include "lib/agent/config/production.h"
 #include "lib/foundation/env/posix_files.h"
+#include "lib/node/agent_tls.h"
 
 namespace discovery::cli::secure {
 namespace {
@@ -25,6 +28,8 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr const char* kConfigDirectory = "/etc/discoveryd";
+constexpr const char* kUser = "discoveryd";
+constexpr const char* kOwnUnit = "/etc/systemd/system/discoveryd.service";
 constexpr const char* kDropIns = "/etc/systemd/system/discoveryd.service.d";
 constexpr const char* kPrevious = "previous";
 
@@ -40,7 +45,7 @@ Result<Owner> unit_user() {
   passwd entry{};
   passwd* found = nullptr;
   std::array<char, 4096> buffer{};
-  ::getpwnam_r("discoveryd", &entry, buffer.data(), buffer.size(), &found);
+  ::getpwnam_r(kUser, &entry, buffer.data(), buffer.size(), &found);
   if (found == nullptr || !is_taken(kConfigDirectory))
     return invalid_argument(
         "-install needs the package's user discoveryd and /etc/discoveryd; "
@@ -121,6 +126,32 @@ Status check_unit() {
                               "copy the files to that agent's -config-dir and reload it");
   }
   return {};
+}
+
+/// The packaged unit can keep files only in its state directory. A customized one is not judged.
+Status check_sandbox(const agent::Config& config) {
+  if (is_taken(kOwnUnit) || !entries_of(kDropIns).empty()) return {};
+  const std::string writable = fs::weakly_canonical(config::kDataDirectory) / "";
+  for (const std::string& path : {config.data_dir, config.snapshot_dir, config.log_file}) {
+    if (!path.empty() && !(fs::weakly_canonical("/" / fs::path(path)) / "").string().starts_with(writable))
+      return invalid_argument("the unit cannot keep files in " + path +
+                              "; add that to ReadWritePaths with `systemctl edit discoveryd`");
+  }
+  return {};
+}
+
+/// Validates the installed files as the unit's user, who may not be able to read all that root can.
+Status validate_as(Context& context, Owner owner) {
+  const gid_t own_group = ::getegid();
+  const bool switched = ::initgroups(kUser, owner.group) == 0 &&
+                        ::setresgid(owner.group, owner.group, own_group) == 0 &&
+                        ::setresuid(owner.user, owner.user, 0) == 0;
+  Status status = switched ? Status() : env::posix_error("cannot act as the user discoveryd", errno);
+  if (switched && make_validate()->run(context, {kConfigDirectory}) != kExitSuccess)
+    status = invalid_argument("Nothing was installed. The files were checked as the user discoveryd.");
+  if (::setresuid(0, 0, 0) != 0 || ::setgid(own_group) != 0)
+    return env::posix_error("cannot act as root again", errno);
+  return status;
 }
 
 /// Only the single server that the package starts may be replaced together with its data.
@@ -220,13 +251,24 @@ Status update(Context& context, Replacement& replacement, const ApiClientConfig&
   return *reloaded ? Status() : systemctl(context, "reload-or-restart");
 }
 
-Status start_anew(Context& context, Replacement& replacement, const std::string& data_dir) {
+/// The old data goes before the new files come, so that no interruption leaves the two together.
+Status start_anew(Context& context, const Files& files, Owner owner, const std::string& data_dir) {
+  Replacement replacement(context);
   Status status = systemctl(context, "enable");
   if (status.ok()) status = systemctl(context, "stop");
   if (status.ok()) status = set_data_aside(context, data_dir);
+  if (status.ok()) status = replacement.write(files, owner);
   if (!status.ok()) return status;
   replacement.commit();
   return systemctl(context, "start");
+}
+
+/// Waits for a paused agent while the command can still be interrupted.
+void await_agent(Context& context, const ApiClientConfig& api) {
+  context.out << "==> Contacting the agent\n" << std::flush;
+  Result<ApiClient> client = ApiClient::create(api);
+  if (client.ok() && !client->send({.path = "/"}).ok())
+    warn(context, "the agent does not answer, so a refusal of the files will show only in its log");
 }
 
 }  // namespace
@@ -248,19 +290,24 @@ Status install_agent(Context& context, const std::string& folder, const ApiClien
   // Names repeat across clusters; a recovery token belongs to one agent.
   const std::string& recovery = config->acl.tokens.agent_recovery;
   const bool is_update = !recovery.empty() && recovery == installed->acl.tokens.agent_recovery;
+  if (is_update) await_agent(context, api);
 
   const SignalGate uninterrupted;
   Replacement replacement(context);
   Status status = check_source(folder, *config);
   if (status.ok()) status = check_unit();
   if (status.ok()) status = replacement.write(*files, *owner);
+  if (status.ok()) status = validate_as(context, *owner);
   if (!status.ok()) return status;
-  if (make_validate()->run(context, {kConfigDirectory}) != kExitSuccess)
-    return invalid_argument("Nothing was installed.");
+  const Result<agent::Config> merged = read_agent_config(kConfigDirectory);  // with the operator's files
+  // `validate` only warns of this for a client, but here all agents have the same CAs.
+  status = merged.ok() ? node::try_rpc_certificate(*merged) : merged.status();
+  if (!status.ok()) return status;
   if (is_update) return update(context, replacement, api, recovery);
-  const Result<agent::Config> merged = read_agent_config(kConfigDirectory);  // other files may set data_dir
-  status = merged.ok() ? check_data(*installed, merged->data_dir) : merged.status();
-  return status.ok() ? start_anew(context, replacement, merged->data_dir) : status;
+  replacement.undo();
+  status = check_sandbox(*merged);
+  if (status.ok()) status = check_data(*installed, merged->data_dir);
+  return status.ok() ? start_anew(context, *files, *owner, merged->data_dir) : status;
 }
 
 }  // namespace discovery::cli::secure
