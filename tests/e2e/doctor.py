@@ -125,7 +125,8 @@ def cause_problems():
 
 def check_problems():
     expected = {("warning", "certificate", "n2"), ("warning", "disk", "n4"), ("warning", "non-voter", "n5"),
-                ("warning", "backup", "n3"), ("warning", "version", "old"), ("warning", "server", "n5")}
+                ("warning", "backup", "n3"), ("warning", "version", "old"), ("warning", "server", "n5"),
+                ("warning", "tls", "n5")}
     for number in (1, CLIENT):
         until(f"n{number} names all problems", lambda number=number: findings(number), expected, within=30)
     status, text = doctor(1)
@@ -166,6 +167,8 @@ def scenario():
     ip(*(f"address add 10.0.0.{number}/32 dev lo" for number in range(1, DEV)))
     process.run(DAEMON, "secure", "cluster", "10.0.0.1", "10.0.0.2", "10.0.0.3")
     pathlib.Path("data.hcl").write_text('data_dir = "data-2"')
+    token = pathlib.Path("cluster/management.token").read_text().strip()
+    pathlib.Path("cluster/client/tokens.hcl").write_text(f'acl {{ tokens {{ agent = "{token}" }} }}')
     os.mkdir("data-4")
     process.run("mount", "-t", "tmpfs", "-o", "size=8m", "tmpfs", "data-4")
     agents = {1: start(1), 2: start(2), 3: start(3, BACKUPS), CLIENT: start(CLIENT)}
