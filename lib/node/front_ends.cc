@@ -1,8 +1,10 @@
 #include "lib/node/front_ends.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
+#include "lib/agent/local/connection_limits.h"
 #include "lib/foundation/env/stream_bridge.h"
 #include "lib/net/http2/handler_connection.h"
 #include "lib/node/settings.h"
@@ -23,6 +25,8 @@ std::size_t per_client_limit(const agent::Config& config) {
   return connection_options(config).max_connections_per_address;
 }
 
+std::size_t per_loop(std::size_t limit, std::size_t loops) { return std::max<std::size_t>(limit / loops, 1); }
+
 }  // namespace
 
 /// What serves on one loop. Connections are dealt evenly, so DNS and TLS get equal shares of their limits.
@@ -31,9 +35,10 @@ struct FrontEnds::Servers {
       : loop(on),
         api(on.is_main() ? nullptr : std::make_unique<LoopApi>(on, parts.api)),
         http(on.env(), {}, api ? static_cast<http1::Handler&>(*api) : parts.api.main, &group),
-        handshakes(on.env(), AgentTls::kMostHandshakes / parts.loops.count(), parts.tls.warnings()) {
+        handshakes(on.env(), per_loop(agent::connection_limits(parts.config).handshakes, parts.loops.count()),
+                   parts.tls.warnings()) {
     dns::TcpServer::Limits limits;
-    limits.max_connections /= parts.loops.count();
+    limits.max_connections = per_loop(agent::connection_limits(parts.config).dns, parts.loops.count());
     if (parts.config.ports.dns != agent::kPortOff) tcp_dns.emplace(on.env(), limits, std::move(setup));
   }
 

@@ -4,6 +4,7 @@
 #include <charconv>
 #include <utility>
 
+#include "lib/agent/local/connection_limits.h"
 #include "lib/agent/local/remedy.h"
 #include "lib/foundation/base/process.h"
 #include "lib/foundation/base/strings.h"
@@ -105,8 +106,7 @@ void drop_unusable_grpc_defaults(env::Env& env, Config& config, bool serves) {
 grpc::ServerOptions grpc_options(const Config& config) {
   constexpr Duration kShortest = std::chrono::seconds(1);
   grpc::ServerOptions options;
-  // Like the limit for HTTP, this one leaves file descriptors for the rest of the agent.
-  options.max_connections = std::min<std::size_t>(options.max_connections, config.limits.http_max_conns);
+  options.max_connections = agent::connection_limits(config).grpc;
   options.keepalive_interval = std::max(config.grpc_keepalive_interval, kShortest);
   options.keepalive_timeout = std::max(config.grpc_keepalive_timeout, kShortest);
   return options;
