@@ -1,21 +1,24 @@
 #include "lib/cluster/rpc/port.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace discovery::rpc {
 
-/// A connection that counts as long as it lives.
+/// A connection that counts until it is destroyed or evicted.
 class Port::Counted final : public env::Stream {
  public:
   Counted(std::unique_ptr<env::Stream> stream, std::shared_ptr<std::size_t> all, std::shared_ptr<Counts> each)
       : all_(std::move(all)), each_(std::move(each)), stream_(std::move(stream)) {
+    std::list<Counted*>& others = (*each_)[remote().address];
+    place_ = others.insert(others.end(), this);
     ++*all_;
-    ++(*each_)[remote().address];
   }
-  ~Counted() override {
-    --*all_;
-    const auto at = each_->find(remote().address);
-    if (--at->second == 0) each_->erase(at);
+  ~Counted() override { uncount(); }
+
+  void evict() {
+    uncount();
+    close();
   }
 
   void read_some(std::span<char> buffer, ReadDone done) override {
@@ -29,6 +32,16 @@ class Port::Counted final : public env::Stream {
   const env::Endpoint& remote() const override { return stream_->remote(); }
 
  private:
+  void uncount() {
+    if (!std::exchange(counts_, false)) return;
+    --*all_;
+    const auto at = each_->find(remote().address);
+    at->second.erase(place_);
+    if (at->second.empty()) each_->erase(at);
+  }
+
+  std::list<Counted*>::iterator place_;
+  bool counts_ = true;
   const std::shared_ptr<std::size_t> all_;
   const std::shared_ptr<Counts> each_;
   const std::unique_ptr<env::Stream> stream_;
@@ -55,11 +68,23 @@ Status Port::listen(const env::Endpoint& at) {
   return {};
 }
 
+bool Port::make_room(std::size_t own) {
+  constexpr std::size_t kUsualPerAgent = 8;
+  const auto largest =
+      std::max_element(by_address_->begin(), by_address_->end(),
+                       [](const auto& a, const auto& b) { return a.second.size() < b.second.size(); });
+  if (largest == by_address_->end() || largest->second.size() <= std::max(own + 1, kUsualPerAgent))
+    return false;
+  ++refused_;
+  largest->second.back()->evict();
+  return true;
+}
+
 void Port::accept(std::unique_ptr<env::Stream> stream) {
   const auto from = by_address_->find(stream->remote().address);
-  const bool crowded =
-      limits_.max_per_address > 0 && from != by_address_->end() && from->second >= limits_.max_per_address;
-  if (crowded || *counted_ >= limits_.max_connections) {
+  const std::size_t own = from == by_address_->end() ? 0 : from->second.size();
+  const bool crowded = limits_.max_per_address > 0 && own >= limits_.max_per_address;
+  if (crowded || (*counted_ >= limits_.max_connections && !make_room(own))) {
     ++refused_;
     return;
   }

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <list>
 #include <map>
 #include <memory>
 #include <string>
@@ -34,8 +35,8 @@ enum class Protocol : std::uint8_t {
 class Port {
  public:
   struct Limits {
-    std::size_t max_connections = 16'384;           ///< at a time; a further one is closed
-    std::size_t max_per_address = 100;              ///< likewise, from one address; 0: any number
+    std::size_t max_connections = 16'384;           ///< at a time; see make_room()
+    std::size_t max_per_address = 100;              ///< a further one is closed; 0: any number
     Duration first_byte = std::chrono::seconds(5);  ///< until then a connection has to say what it is
   };
   using Take = std::function<void(std::unique_ptr<env::Stream>)>;
@@ -75,8 +76,11 @@ class Port {
  private:
   class Counted;
   struct Waiting;
-  using Counts = std::map<std::string, std::size_t>;
+  using Counts = std::map<std::string, std::list<Counted*>>;  ///< the oldest first
 
+  /// For an address that has `own` connections, closes the latest of the address that has most, if that is
+  /// more than an agent needs.
+  bool make_room(std::size_t own);
   void await_first_byte(std::unique_ptr<env::Stream> stream, bool secured);
   void hand_over(std::uint64_t number, const Result<std::size_t>& size);
 

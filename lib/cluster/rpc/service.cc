@@ -105,8 +105,8 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
       reader_.filled(*size);
       if (!busy_) begin_next();
       if (ended_) return;
-      if (!count_incoming()) return end();
       waits_ = busy_ && reader_.size() > kMostAhead;
+      if (!count_incoming()) return end();
       if (!waits_) read();
     });
   }
@@ -115,8 +115,8 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
   void end() {
     if (std::exchange(ended_, true)) return;
     stop_.request_stop();
-    service_.incoming_->remove(std::exchange(incoming_, 0));
-    service_.outgoing_.remove(std::exchange(outgoing_, 0));
+    release(service_.incoming_, incoming_);
+    release(service_.outgoing_, outgoing_);
     drop_encoder();
     service_.callers_.erase(number_);
   }
@@ -128,10 +128,36 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
   }
   audit::AuditedBackend backend(std::string_view method) const { return {service_.backend_, origin(method)}; }
 
-  /// False: all callers together send too much.
+  /// This stream's part of the Buffers.
+  struct Holding {
+    explicit Holding(Caller* caller) : link(caller) {}
+    base::ListLink<Caller> link;
+    std::size_t bytes = 0;
+  };
+
+  static void release(Buffers& all, Holding& own) {
+    all.ledger.remove(std::exchange(own.bytes, 0));
+    own.link.unlink();
+  }
+
+  /// Ends the streams with older buffers until `bytes` fit. False if that is not enough.
+  bool resize(Buffers& all, Holding& own, std::size_t bytes) {
+    if (bytes == 0) {
+      release(all, own);
+      return true;
+    }
+    if (!own.link.linked()) all.holders.push_back(own.link);
+    all.ledger.remove(std::exchange(own.bytes, bytes));
+    for (bool fits = all.ledger.add(bytes); !fits && !ended_; fits = all.ledger.add(0)) {
+      if (all.holders.front() == this) return false;
+      all.holders.front()->shared_from_this()->end();
+    }
+    return !ended_;
+  }
+
+  /// A stream that is not being read may also fill its window.
   bool count_incoming() {
-    service_.incoming_->remove(std::exchange(incoming_, reader_.size()));
-    return service_.incoming_->add(incoming_);
+    return resize(service_.incoming_, incoming_, reader_.size() + (waits_ ? Yamux::kWindow : 0));
   }
 
   void begin_next() {
@@ -313,18 +339,18 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
   /// Counts the memory that a large reply holds until its last piece.
   Status hold(std::size_t bytes) {
     const std::size_t limit = service_.options_.max_outgoing_bytes / 2;
-    if (bytes > kMaxHeldUnchecked && service_.outgoing_.bytes() + bytes > limit) {
+    if (bytes > kMaxHeldUnchecked && service_.outgoing_.ledger.bytes() + bytes > limit) {
       return {Code::kResourceExhausted, "the large RPC responses in progress exceed the server's limit of " +
                                             std::to_string(limit >> 20) + " MiB: try again later"};
     }
     held_ = bytes;
-    (void)service_.outgoing_.add(held_);  // send() checks the sum
+    (void)service_.outgoing_.ledger.add(held_);  // send() checks the sum
     return {};
   }
 
   /// A worker frees what an unfinished reply holds.
   void drop_encoder() {
-    service_.outgoing_.remove(std::exchange(held_, 0));
+    service_.outgoing_.ledger.remove(std::exchange(held_, 0));
     if (encoder_) (void)service_.workers_->run([freed = std::move(encoder_)] {}, nullptr);
   }
 
@@ -385,13 +411,12 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
   /// Sends `message_` and a reply, or a piece of one.
   void send(std::string reply, Then then) try {
     reply_ = std::move(reply);
-    outgoing_ = reply_.size();
-    if (!service_.outgoing_.add(outgoing_)) return end();
+    if (!resize(service_.outgoing_, outgoing_, reply_.size())) return end();
     const std::string_view pieces[] = {message_, reply_};
     stream_->write(pieces, [this, then](const Status& status) {
       const auto self = shared_from_this();
       if (!status.ok()) return end();
-      service_.outgoing_.remove(std::exchange(outgoing_, 0));
+      release(service_.outgoing_, outgoing_);
       std::string().swap(message_);
       std::string().swap(reply_);
       if (encoder_ && !encoder_->done()) {
@@ -399,7 +424,7 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
             [this](Result<std::string> piece) { piece.ok() ? send(*std::move(piece), Then::kGoOn) : end(); });
       }
       encoder_.reset();
-      service_.outgoing_.remove(std::exchange(held_, 0));
+      service_.outgoing_.ledger.remove(std::exchange(held_, 0));
       if (again_ != 0) return dispatch(arguments_);
       busy_ = false;
       if (then == Then::kClose) {
@@ -407,9 +432,11 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
         return stream_->shutdown_send();
       }
       begin_next();
-      if (ended_ || !waits_) return;
-      waits_ = busy_ && reader_.size() > kMostAhead;
-      if (!waits_) read();
+      if (ended_) return;
+      const bool resumes = waits_ && !(busy_ && reader_.size() > kMostAhead);
+      if (resumes) waits_ = false;
+      if (!count_incoming()) return end();
+      if (resumes) read();
     });
   } catch (const std::bad_alloc&) {  // a multiplexed stream copies what it sends
     end();
@@ -429,8 +456,7 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
   Index again_ = 0;  ///< the index that it waits beyond
   Duration asked_{};
   /// @}
-  std::size_t incoming_ = 0;  ///< what counts in the ledgers
-  std::size_t outgoing_ = 0;
+  Holding incoming_{this}, outgoing_{this};
   std::size_t held_ = 0;
   std::stop_source stop_{std::nostopstate};
   bool busy_ = false;     ///< a call is under way
@@ -445,7 +471,8 @@ Service::Service(env::Env& env, model::Backend& backend, ServerCalls& server, Op
       backend_(backend),
       server_(server),
       options_(std::move(options)),
-      incoming_(std::make_shared<Ledger>(options_.max_incoming_bytes)),
+      unread_(std::make_shared<Ledger>(options_.max_incoming_bytes)),
+      incoming_(options_.max_incoming_bytes),
       outgoing_(options_.max_outgoing_bytes),
       unknown_fields_(env, options_.count_unknown_field),
       versions_(env, kMaxRecentSentBytes),
@@ -478,7 +505,7 @@ void Service::accept_multiplexed(std::unique_ptr<env::Stream> connection) {
   const std::uint64_t number = ++last_number_;
   const Mux::Options options{.side = Yamux::Side::kListener,
                              .max_streams = options_.max_streams,
-                             .unread = incoming_,
+                             .unread = unread_,
                              .ping_interval = kPingInterval};
   connections_.emplace(number, std::make_unique<Mux>(
                                    env_, std::move(connection), options,

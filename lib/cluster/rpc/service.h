@@ -13,6 +13,7 @@
 #include "lib/cluster/rpc/mux.h"
 #include "lib/cluster/rpc/server_methods.h"
 #include "lib/cluster/rpc/unknown_fields.h"
+#include "lib/foundation/base/intrusive_list.h"
 #include "lib/foundation/env/env.h"
 #include "lib/model/backend.h"
 
@@ -61,6 +62,12 @@ class Service {
 
  private:
   class Caller;
+  /// Buffers of all streams in one direction.
+  struct Buffers {
+    explicit Buffers(std::size_t limit) : ledger(limit) {}
+    Ledger ledger;
+    base::IntrusiveList<Caller> holders;  ///< the oldest buffer first
+  };
 
   /// His address; empty: nobody is known.
   std::string leader();
@@ -69,8 +76,8 @@ class Service {
   model::Backend& backend_;
   ServerCalls& server_;
   const Options options_;
-  const std::shared_ptr<Ledger> incoming_;
-  Ledger outgoing_;
+  const std::shared_ptr<Ledger> unread_;  ///< in the windows of multiplexed streams
+  Buffers incoming_, outgoing_;
   UnknownFields unknown_fields_;
   RecentVersions versions_;
   const std::unique_ptr<env::Workers> workers_;

@@ -548,5 +548,27 @@ TEST_CASE("The port closes what says nothing, something unknown, or comes too of
   CHECK(port.connections() == 0);
 }
 
+TEST_CASE("A full port takes connections from the address that has most", "[rpc][port]") {
+  env::Simulation simulation{1};
+  Port port(simulation.add_env("server"), {.max_connections = 10});
+  std::vector<std::unique_ptr<env::Stream>> accepted, dialled;
+  port.serve(Protocol::kCalls, [&](auto stream) { accepted.push_back(std::move(stream)); });
+  REQUIRE(port.listen({"10.0.0.1", 8300}).ok());
+  for (env::SimEnv* client : {&simulation.add_env("first"), &simulation.add_env("second")}) {
+    for (int i = 0; i < 12; ++i) {
+      client->connect({"10.0.0.1", 8300}, 1s, [&](auto stream) {
+        REQUIRE(stream.ok());
+        const std::string_view pieces[] = {{"\0", 1}};
+        dialled.emplace_back(*std::move(stream))->write(pieces, [](const Status&) {});
+      });
+      simulation.run_for(100ms);
+    }
+    CHECK(port.connections() == 10);
+  }
+  CHECK(accepted.size() == 12);  // the first address keeps eight
+  accepted.clear();
+  CHECK(port.connections() == 0);
+}
+
 }  // namespace
 }  // namespace discovery::rpc
