@@ -66,7 +66,7 @@ bool is_other_protocol(std::string_view start) {
 
 Connection::Connection(ServerState& server, std::unique_ptr<env::Stream> stream, std::string address)
     : server_(&server), stream_(std::move(stream)), address_(std::move(address)) {
-  server_->joined(all_link_);
+  server_->joined(*this, address_);
 }
 
 Connection::~Connection() = default;
@@ -351,7 +351,8 @@ void Connection::dispatch() {
   keep_alive_ = request.keep_alive && !request.body_too_large && !request.body_continues;
   try {
     Responder responder(*this);
-    if (server_->handler.is_anonymous(request)) {
+    has_share_ = !server_->handler.is_anonymous(request);
+    if (!has_share_) {
       anonymous_ = server_->admit_anonymous(anonymous_link_);
     } else {
       expendable_link_.unlink();
@@ -402,7 +403,8 @@ void Connection::run_out_of_memory() {
 void Connection::send(Response&& response) {
   if (!end_waiting()) return;
   phase_ = Phase::kAnswering;
-  if (response.body.size() > kSlice && !server_->has_room_to_send(response.body.view())) {
+  if (is_refusal(response.status)) has_share_ = false;
+  if (response.body.size() > kSlice && !server_->has_room_to_send(response.body.view(), has_share_)) {
     response = text_response(503, kNoRoomToSend);
   }
   begin_answer(response, false);
@@ -450,6 +452,7 @@ void Connection::write_slice() {
   if (!slice.empty()) pieces[count++] = slice;
   if (body_sent_ + slice.size() == body_.size() && !tail_.empty()) pieces[count++] = tail_;
   body_sent_ += slice.size();
+  if (has_share_) served_at_ = server_->now;
   if (out_link_.linked()) {
     server_->sends_on(out_link_);
     slice_begun_ = server_->now;

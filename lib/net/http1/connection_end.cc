@@ -36,7 +36,7 @@ void Connection::close() {
   in_.release(server_->buffers);
   note_memory();
   if (refused_) server_->refused(load_link_);
-  server_->left(all_link_, address_);
+  server_->left(*this, address_);
   if (responder_out_) {
     server_->orphans.push_back(all_link_);  // to be detached with the others when the server goes
   } else {

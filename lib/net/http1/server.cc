@@ -1,6 +1,6 @@
 #include "lib/net/http1/server.h"
 
-#include <deque>
+#include <list>
 #include <string>
 #include <utility>
 #include <vector>
@@ -77,17 +77,26 @@ class Server::Impl {
 
   void accept(Arrival arrival) {
     ++state_.counters.accepted;
-    if (try_admit(arrival)) return;
-    if (awaiting_room_.size() >= kMaxAwaitingRoom) {
+    // Callers with and without credentials often share an address, such as that of loopback or of a proxy.
+    const bool displaces = arrival.reservation.refused() && expects_credentials();
+    const std::string address = displaces ? arrival.stream->remote().address : "";
+    if (displaces && state_.push_out_from(address)) reserve_again(arrival);
+    const bool can_wait = awaiting_room_.size() < kMaxAwaitingRoom;
+    const bool awaits_address = displaces && can_wait && arrival.reservation.refused();
+    if (!awaits_address && try_admit(arrival)) return;
+    if (!can_wait) {
       ++state_.counters.refused_total;
       return;
     }
-    awaiting_room_.push_back(std::move(arrival));
-    state_.ask_others([](ServerState& other) { return other.push_out_idle(); },
-                      [this] {
-                        if (!try_admit(awaiting_room_.front())) ++state_.counters.refused_total;
-                        awaiting_room_.pop_front();
-                      });
+    const auto waiting = awaiting_room_.insert(awaiting_room_.end(), std::move(arrival));
+    const auto make_room = [awaits_address, address](ServerState& other) {
+      return awaits_address ? other.push_out_from(address) : other.push_out_idle();
+    };
+    state_.ask_others(make_room, [this, waiting, awaits_address] {
+      if (awaits_address) reserve_again(*waiting);
+      if (!try_admit(*waiting)) ++state_.counters.refused_total;
+      awaiting_room_.erase(waiting);
+    });
   }
 
   void shutdown(Duration grace, UniqueFunction<void()> done) {
@@ -105,6 +114,16 @@ class Server::Impl {
   }
 
  private:
+  bool expects_credentials() {
+    Request bare{.method = "GET", .target = "/"};
+    return state_.handler.is_anonymous(bare);
+  }
+
+  void reserve_again(Arrival& arrival) {
+    arrival.reservation =
+        state_.group.reserve(arrival.stream->remote(), state_.options.max_connections_per_address);
+  }
+
   bool try_admit(Arrival& arrival) {
     if (state_.closing) return false;
     while (!state_.group.open_connection(state_.options.max_connections)) {
@@ -153,7 +172,7 @@ class Server::Impl {
 
   ServerGroup own_group_;
   ServerState state_;
-  std::deque<Arrival> awaiting_room_;
+  std::list<Arrival> awaiting_room_;
   std::unique_ptr<env::Timer> ticker_;
   std::unique_ptr<env::Timer> ender_;
   std::vector<std::unique_ptr<env::Listener>> listeners_;

@@ -8,6 +8,12 @@
 #include "lib/net/http1/server.h"
 
 namespace discovery::http1 {
+namespace {
+
+/// A connection needs time for its first or next request.
+constexpr Duration kRequestGrace = std::chrono::seconds(1);
+
+}  // namespace
 
 ServerState::ServerState(env::Env& world, const ServerOptions& limits, Handler& requests, ServerGroup& shared)
     : env(world), handler(requests), group(shared), options(limits), room_(world.make_timer()) {
@@ -64,13 +70,18 @@ Duration ServerState::timeout_of(Wait what) const noexcept {
   return {};
 }
 
-void ServerState::joined(base::ListLink<Supervised>& link) {
-  connections.push_back(link);
+void ServerState::joined(Supervised& connection, const std::string& address) {
+  if (!address.empty()) by_address_[address].push_back(connection.address_link_);
+  connection.served_at_ = now;
+  connections.push_back(connection.all_link_);
   ++counters.open;
 }
 
-void ServerState::left(base::ListLink<Supervised>& link, const std::string& address) {
-  link.unlink();
+void ServerState::left(Supervised& connection, const std::string& address) {
+  connection.all_link_.unlink();
+  connection.address_link_.unlink();
+  if (const auto others = by_address_.find(address); others != by_address_.end() && others->second.empty())
+    by_address_.erase(others);
   --counters.open;
   group.release(address);
   group.close_connection();
@@ -89,13 +100,24 @@ void ServerState::refused(base::ListLink<Supervised>& link) {
 
 bool ServerState::push_out_idle() {
   Supervised* idle = waits[static_cast<std::size_t>(Wait::kRequest)].front();
-  // A new connection needs time for its first request.
-  constexpr Duration kGrace = std::chrono::seconds(1);
-  if (idle == nullptr || idle->deadline() - options.idle_timeout + kGrace > now) idle = expendable.front();
+  if (idle == nullptr || idle->deadline() - options.idle_timeout + kRequestGrace > now)
+    idle = expendable.front();
   if (idle == nullptr) return false;
   ++counters.pushed_out;
   idle->cut();
   return true;
+}
+
+bool ServerState::push_out_from(const std::string& address) {
+  const auto all = by_address_.find(address);
+  if (all == by_address_.end()) return false;
+  for (Supervised* one = all->second.front(); one != nullptr; one = all->second.next(one->address_link_)) {
+    if (!one->expendable_link_.linked() || one->served_at_ + kRequestGrace > now) continue;
+    ++counters.pushed_out;
+    one->cut();
+    return true;
+  }
+  return false;
 }
 
 ServerGroup::Counted ServerState::admit_anonymous(base::ListLink<Supervised>& link) {
@@ -133,18 +155,22 @@ void ServerState::make_room_for_incoming(const Supervised* spared) {
   }
 }
 
-bool ServerState::has_room_to_send(std::string_view body) {
-  while (!group.fits_download(body, options.max_outgoing_bytes)) {
-    if (cut_slow_download()) continue;
+bool ServerState::has_room_to_send(std::string_view body, bool has_share) {
+  const auto make_room = [has_share](ServerState& server) { return server.cut_slow_download(has_share); };
+  while (!group.fits_download(body, options.max_outgoing_bytes / (has_share ? 1 : 2))) {
+    if (make_room(*this)) continue;
     ++counters.refused_answers;
-    ask_others(&ServerState::cut_slow_download, [] {});  // makes room for the client's retry
+    ask_others(make_room, [] {});  // makes room for the client's retry
     return false;
   }
   return true;
 }
 
-bool ServerState::cut_slow_download() {
-  Supervised* const slowest = outgoing_.front();
+/// For a response without a share, it spares those that have one.
+bool ServerState::cut_slow_download(bool has_share) {
+  Supervised* slowest = outgoing_.front();
+  while (slowest != nullptr && slowest->has_share_ && !has_share)
+    slowest = outgoing_.next(slowest->out_link_);
   if (slowest == nullptr || slowest->slice_begun() + kSlowSlice > now) return false;
   ++counters.cut_outgoing;
   slowest->cut();

@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -30,6 +31,9 @@ inline constexpr const char* kNoRoomToSend =
 inline constexpr const char* kNoMemory = "Not enough memory for this request";
 inline constexpr const char* kTooManyConnections =
     "Your IP is issuing too many concurrent connections, please rate limit your calls";
+
+/// A response with such a status does not show that its request's credentials are valid.
+constexpr bool is_refusal(int status) { return status >= 400 && status != 404; }
 
 /// The body of a 431.
 inline std::string head_too_large(const ServerOptions& options) {
@@ -70,14 +74,16 @@ class ServerState {
   void wait_for(Wait what, base::ListLink<Supervised>& link, Duration& deadline);
   Duration timeout_of(Wait what) const noexcept;
 
-  /// A connection begins and ends.
-  void joined(base::ListLink<Supervised>& link);
-  void left(base::ListLink<Supervised>& link, const std::string& address);
+  /// A connection begins and ends. `address` is empty if it counts for none.
+  void joined(Supervised& connection, const std::string& address);
+  void left(Supervised& connection, const std::string& address);
   /// A connection waits for a client that is not served: to hear why, but not for long if there are many.
   void refuses(base::ListLink<Supervised>& link);
   void refused(base::ListLink<Supervised>& link);
   /// Ends the connection that has been idle for longest, or else an expendable one. False if there is none.
   bool push_out_idle();
+  /// Ends the oldest expendable connection from `address` that has not just served a caller with credentials.
+  bool push_out_from(const std::string& address);
 
   /// Counts an anonymous request, after making room for it.
   ServerGroup::Counted admit_anonymous(base::ListLink<Supervised>& link);
@@ -90,8 +96,9 @@ class ServerState {
   void before_more_comes(const Supervised& reader) {
     if (room_wanted_) make_room_for_incoming(&reader);
   }
-  /// Whether a large answer may go out. Cuts slow ones off to make room for it.
-  bool has_room_to_send(std::string_view body);
+  /// Whether a large answer may go out. Cuts slow ones off to make room for it. Without a share, it must fit
+  /// in half of the limit.
+  bool has_room_to_send(std::string_view body, bool has_share);
   /// A large answer begins to go out, goes on to its next slice, and ends.
   void sends(base::ListLink<Supervised>& link, std::string_view body);
   void sends_on(base::ListLink<Supervised>& link) { outgoing_.push_back(link); }
@@ -133,7 +140,7 @@ class ServerState {
 
  private:
   void make_room_for_incoming(const Supervised* spared);
-  bool cut_slow_download();
+  bool cut_slow_download(bool has_share);
   void pass_on(ServerState& origin, std::function<bool(ServerState&)> attempt, UniqueFunction<void()> done);
   /// Threads: any.
   void post(UniqueFunction<void()> task) { env.post(lifetime_.guard(std::move(task))); }
@@ -149,6 +156,7 @@ class ServerState {
   std::size_t kept_bodies_ = 0;  // the memory of bodies in incoming_
   std::vector<std::string> outputs_;
   base::IntrusiveList<Supervised> refused_;
+  std::unordered_map<std::string, base::IntrusiveList<Supervised>> by_address_;
   std::size_t refused_count_ = 0;
   base::IntrusiveList<Supervised> anonymous_;  // the oldest request first
   base::IntrusiveList<Supervised> outgoing_;   // in the order in which their present slices began

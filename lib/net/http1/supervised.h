@@ -34,6 +34,8 @@ class Supervised {
   Duration slice_begun() const noexcept { return slice_begun_; }
 
  protected:
+  friend class ServerState;
+
   virtual ~Supervised() = default;
 
   base::ListLink<Supervised> all_link_{this};
@@ -42,10 +44,13 @@ class Supervised {
   base::ListLink<Supervised> out_link_{this};         ///< while it sends a large response
   base::ListLink<Supervised> expendable_link_{this};  ///< see ServerState::expendable
   base::ListLink<Supervised> anonymous_link_{this};
+  base::ListLink<Supervised> address_link_{this};
   ServerGroup::Counted anonymous_;  ///< while a handler has its request, if that is anonymous
   Duration deadline_{};
   Duration slice_begun_{};
-  std::size_t held_ = 0;  ///< its share of ServerCounters::incoming_bytes
+  Duration served_at_{};    ///< when the connection was opened, or last sent with `has_share_`
+  bool has_share_ = false;  ///< its latest request has credentials, and was not refused
+  std::size_t held_ = 0;    ///< its share of ServerCounters::incoming_bytes
 };
 
 }  // namespace discovery::http1

@@ -77,7 +77,7 @@ class HandlerConnection final : public http1::Supervised, private ServerSession:
                  *this) {}
 
   void start() {
-    server_.joined(all_link_);
+    server_.joined(*this, counted_address());
     if (!refused_) return update_idle_timeout();
     await_close();
     server_.refuses(load_link_);
@@ -202,6 +202,7 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
       if (server.handler.is_anonymous(request->message)) {
         anonymous_ = server.admit_anonymous(anonymous_link_);
       } else {
+        has_share_ = true;
         set_credentialed(true);
       }
       server.handler.handle(request->message, std::move(responder));
@@ -310,6 +311,10 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
   ServerSession& session() { return connection_->session_; }
   void wait_for(Wait what) { server_->wait_for(what, wait_link_, deadline_); }
 
+  void note_served() {
+    if (has_share_ && connection_ != nullptr) connection_->served_at_ = server_->now;
+  }
+
   void set_credentialed(bool credentialed) {
     if (std::exchange(credentialed_, credentialed) == credentialed || connection_ == nullptr) return;
     credentialed ? ++connection_->credentialed_ : --connection_->credentialed_;
@@ -386,10 +391,12 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
 
   void respond(http1::Response response) {
     wait_for(Wait::kWrite);
+    if (http1::is_refusal(response.status)) has_share_ = false;
+    note_served();
     const auto within_allowance = [&] {
       return connection_->allowance_used_ + response.body.size() <= kResponseAllowanceBytes;
     };
-    if (!within_allowance() && !server_->has_room_to_send(response.body.view()))
+    if (!within_allowance() && !server_->has_room_to_send(response.body.view(), has_share_))
       response = http1::text_response(503, http1::kNoRoomToSend);
     if (!send_head(response)) return;
     const bool budgeted = !within_allowance();
@@ -439,6 +446,7 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
     if (complete_ && body_sent_ == body_.size() && next_piece_.empty()) session().finish(id_);
     wait_for(sending_ || complete_ ? Wait::kWrite : Wait::kNothing);
     if (!out_link_.linked()) return;
+    note_served();
     server_->sends_on(out_link_);
     slice_begun_ = server_->now;
   }
@@ -529,7 +537,7 @@ void HandlerConnection::cut() {
   }
   end_listeners_.notify(server_);
   refused_ ? server_.refused(load_link_) : server_.holds(*this, held_, 0);
-  server_.left(all_link_, counted_address());
+  server_.left(*this, counted_address());
   delete this;
 }
 
