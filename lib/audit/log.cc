@@ -12,12 +12,16 @@ constexpr std::size_t kUsualLineBytes = 512;
 
 bool was_refused(const Event& event) { return event.result == "denied" || event.result == "failed"; }
 
-/// Whether it counts as a refusal if the caller has no valid token. These need no permission; nor does
-/// destroying a session that does not exist, which has the same result as destroying one that does.
-bool had_no_effect(const Event& event) {
+/// Whether it counts as a refusal if the caller has no valid token. Some operations succeed without the
+/// permission that gives them an effect, so the caller's `rights` decide; null stands for none.
+bool had_no_effect(const Event& event, const acl::Authorizer* rights) {
+  using acl::Access, acl::Resource;
+  if (was_refused(event) || event.result == "conflict") return true;
   const std::string& operation = event.activity.operation;
-  return was_refused(event) || event.result == "conflict" || operation.ends_with(".list") ||
-         operation == "query.read" || operation == "acl.login.begin" || operation == "session.delete" ||
+  if (operation == "session.delete")
+    return rights == nullptr || !rights->allows_any(Resource::kSession, Access::kWrite);
+  if (operation == "keyring.list" || operation == "acl.token.list") return event.result != "ok";
+  return operation.ends_with(".list") || operation == "query.read" || operation == "acl.login.begin" ||
          (operation == "txn" && event.activity.changes.empty());
 }
 
@@ -30,6 +34,7 @@ struct Log::Caller {
   std::vector<Event> waiting{};
   std::string subject{};
   acl::Share share = acl::Share::kOpenHalf;
+  std::shared_ptr<const acl::Authorizer> rights{};
 };
 
 Result<std::shared_ptr<Log>> Log::open(const LogFile::Options& file, Parts parts) {
@@ -84,7 +89,10 @@ void Log::resolve(const std::string& token, const std::shared_ptr<Caller>& calle
     caller->accessor = identity ? identity->accessor : "";
     caller->subject = who->subject;
     caller->share = acl::share_for(identity);
-    if (identity) caller->revoked = identity->revoked;
+    if (identity) {
+      caller->revoked = identity->revoked;
+      caller->rights = identity->rights;
+    }
   }
   // Without ACLs nothing would revoke the entry when they are enabled.
   if (!known || !identity) callers_.erase(token);
@@ -110,7 +118,8 @@ void Log::record(const std::shared_ptr<Caller>& caller, Event event) {
 }
 
 void Log::write(Event& event, const Caller& caller) {
-  const bool is_refusal = caller.share == acl::Share::kWhole ? was_refused(event) : had_no_effect(event);
+  const bool is_refusal =
+      caller.share == acl::Share::kWhole ? was_refused(event) : had_no_effect(event, caller.rights.get());
   if (is_refusal && !was_refused(event)) shorten(event);
   std::string line;
   line.reserve(kUsualLineBytes);
