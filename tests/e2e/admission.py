@@ -42,15 +42,15 @@ RPC_METHODS = names_in(r'"([A-Z]\w+\.[A-Z]\w+)"', "lib/cluster/rpc")
 GRPC_METHODS = names_in(r'"(/[a-z][a-z0-9.]*\.[A-Z]\w+/\w*)"', "lib/cluster", "lib/frontend", "lib/model")
 
 
-def start(address, *flags, files=4096, sink=""):
+def start(address, *flags, files=4096, sink="", per_address=0):
     """An agent with 2 GiB of memory, whose state and logs share a disk of 48 MiB."""
     os.mkdir(address)
     command("mount", "-t", "tmpfs", "-o", "size=48m", "tmpfs", address)
     role = ["-server", "-bootstrap", PATIENT] if address == SERVER else [f"-retry-join={SERVER}"]
-    spawn(address, "prlimit", f"--nofile={files}", f"--data={2 << 30}", DAEMON, "agent", "-ui", "-grpc-port=8502", *role, *flags,
+    spawn(address, "prlimit", f"--nofile={files}", f"--data={2 << 30}", DAEMON, "agent", "-ui", "-grpc-port=8502", *role,
           *agent_flags(address.replace(".", "-"), address, address), DEFAULT_DENY, f"-log-file={address}/agent.txt",
-          '-hcl=acl { token_ttl = "1s" } limits { http_max_conns_per_client = 0 } performance { event_loops = 2 }',
-          f'-hcl=audit {{ enabled = true sink "main" {{ path = "{address}/audit.json" {sink} }} }}')
+          '-hcl=acl { token_ttl = "1s" } performance { event_loops = 2 }', f"-hcl=limits {{ http_max_conns_per_client = {per_address} }}",
+          f'-hcl=audit {{ enabled = true sink "main" {{ path = "{address}/audit.json" {sink} }} }}', *flags)
     wait_for("the agent", lambda: call(address, "kv/x", 1))
 
 
@@ -70,8 +70,8 @@ def doomed_token():
 class Crowd(contextlib.ExitStack):
     """Connections that stay open."""
 
-    def send(self, address, port, data):
-        line = self.enter_context(socket.create_connection((address, port), PATIENCE))
+    def send(self, address, port, data, source=""):
+        line = self.enter_context(socket.create_connection((address, port), PATIENCE, (source, 0)))
         with contextlib.suppress(ConnectionError):
             line.sendall(data)
         return line
@@ -122,7 +122,7 @@ def blocking_routes(address):
 
 def http_routes():
     for address in (SERVER, CLIENT):
-        start(address, files=FEW_FILES)
+        start(address, files=2 * FEW_FILES)
     everything = blocking_routes(SERVER) + blocking_routes(CLIENT)
 
     def ask_all(crowd, token, requests):
@@ -279,6 +279,74 @@ def grpc_services():
         expect("a subscription", b"serfHealth" in read_until(line, b"serfHealth"))
 
 
+def open_files():
+    start(SERVER, files=FEW_FILES)
+    with step("all ports together leave file descriptors"), Crowd() as crowd:
+        for _ in range(FEW_FILES):
+            crowd.send(SERVER, 8502, grpc_calls([]))
+            crowd.send(SERVER, 8600, b"")
+            crowd.ask(SERVER, "", f"/v1/catalog/nodes?index={NEVER}")
+        eventually("a snapshot", lambda: attempt(SERVER, "GET", f"/v1/snapshot?token={ROOT_TOKEN}", timeout=2).status == 200, 4)
+
+
+def shared_address():
+    start(SERVER, per_address=20)
+    waits = f"/v1/catalog/nodes?index={NEVER}"
+    with step("connections without a valid token give way to others from their address"), Crowd() as earlier:
+        waiting = earlier.ask(SERVER, ROOT_TOKEN, waits)
+        for request in (f"GET {waits} HTTP/1.1", f"GET /v1/status/leader?token={STRANGER} HTTP/1.1"):
+            with Crowd() as crowd:
+                for _ in range(30):
+                    crowd.send(SERVER, 8500, f"{request}\r\nHost: a\r\n\r\n".encode())
+                expect_served(SERVER, f"{request} holds the address")
+        expect("the blocking query", still_open({"open": waiting}, 0.1), ["open"])
+    with step("callers with a token still get 429"), Crowd() as crowd:
+        time.sleep(0.5)
+        still_open({number: crowd.ask(SERVER, ROOT_TOKEN, waits) for number in range(30)}, 1.5)
+        expect("the status", attempt(SERVER, "GET", f"/v1/kv/x?token={ROOT_TOKEN}").status, 429)
+
+
+def http_memory():
+    start(SERVER, '-hcl=http_config { write_timeout = "10m" }')
+    value = "v" * 500_000
+    with step("incomplete requests"), Crowd() as crowd:
+        for _ in range(300):
+            crowd.send(SERVER, 8500, f"PUT /v1/kv/x HTTP/1.1\r\nHost: a\r\nContent-Length: 500001\r\n\r\n{value}".encode())
+        expect("large writes", all(call(SERVER, f"kv/large/{number}", value) for number in range(8)))
+    with step("unread responses"), Crowd() as crowd:
+        pathlib.Path("/proc/sys/net/ipv4/tcp_wmem").write_text("4096 16384 65536")  # of this scenario's network
+        for _ in range(64):  # further connections are spread over the event loops
+            crowd.send(SERVER, 8500, b"")
+        downloads = [crowd.ask(SERVER, ROOT_TOKEN, f"/v1/kv/large/{number}") for number in range(8)]
+        time.sleep(1.5)
+        body = json.dumps([{"KV": {"Verb": "set", "Key": "<" * 3900}}] * 128)  # its refusal has 3 MB
+        request = f"PUT /v1/txn HTTP/1.1\r\nHost: a\r\nContent-Length: {len(body)}\r\n\r\n{body}"
+        for _ in range(95):
+            read_until(crowd.send(SERVER, 8500, request.encode()), b"\n")
+        expect("a new response", len(call(SERVER, "kv/large/?recurse") or []), 8)
+        expect("the earlier responses", [line.makefile("rb").read()[-1:] for line in downloads], [b"]"] * 8)
+
+
+def rpc_buffers():
+    start(SERVER, "-hcl=limits { rpc_max_conns_per_client = 0 }")
+    start(CLIENT)
+    with step("incomplete RPC requests give way"), Crowd() as crowd:
+        for size in [4 << 20] * 64 + [1 << 17] * 80:
+            crowd.send(SERVER, 8300, b"\x00\xdb" + struct.pack(">I", size + 1) + bytes(size))
+            time.sleep(0.02)
+        expect("writes through a client", [call(CLIENT, "kv/large", "v" * 500_000) for _ in range(2)], [True] * 2)
+
+
+def default_allow():
+    start(SERVER, '-hcl=acl { default_policy = "allow" }', sink="rotate_bytes = 20000")
+    with step("what the anonymous token may do is recorded, even when refusals are only counted"):
+        for _ in range(400):
+            call(SERVER, "kv/x", 1, token=STRANGER)
+        for _ in range(3):
+            attempt(SERVER, "PUT", "/v1/session/destroy/" + attempt(SERVER, "PUT", "/v1/session/create", {"NodeChecks": []}).value["ID"])
+        eventually("the lines", lambda: sum('"session.delete"' in line for line in audit_lines(SERVER)) == 3)
+
+
 def rates():
     start(SERVER, '-hcl=limits { request_limits { mode = "enforcing" read_rate = 2 write_rate = 2 } }')
     for method, refusal in (("GET", 429), ("PUT", 503)):
@@ -332,7 +400,8 @@ def disk():
         until("the line of the write", lambda: any('"waits"' in line for line in audit_lines(SERVER)))
 
 
-SCENARIOS = {one.__name__: one for one in (http_routes, streams, rpc_methods, grpc_services, rates, refusals, disk)}
+SCENARIOS = {one.__name__: one for one in (http_routes, streams, rpc_methods, grpc_services, open_files, shared_address,
+                                           http_memory, rpc_buffers, default_allow, rates, refusals, disk)}
 
 
 def play(name):
