@@ -282,11 +282,13 @@ def grpc_services():
 def open_files():
     start(SERVER, files=FEW_FILES)
     with step("all ports together leave file descriptors"), Crowd() as crowd:
-        for _ in range(FEW_FILES):
+        for number in range(FEW_FILES):
+            crowd.send(SERVER, 8300, b"\0", f"127.0.1.{1 + number // 100}")
             crowd.send(SERVER, 8502, grpc_calls([]))
             crowd.send(SERVER, 8600, b"")
             crowd.ask(SERVER, "", f"/v1/catalog/nodes?index={NEVER}")
         eventually("a snapshot", lambda: attempt(SERVER, "GET", f"/v1/snapshot?token={ROOT_TOKEN}", timeout=2).status == 200, 4)
+        expect("an RPC call", "Nodes" in Caller(SERVER, 8300).call("Catalog.ListNodes", Datacenter="dc1", Token=ROOT_TOKEN))
 
 
 def shared_address():
@@ -347,6 +349,15 @@ def default_allow():
         eventually("the lines", lambda: sum('"session.delete"' in line for line in audit_lines(SERVER)) == 3)
 
 
+def client_rate():
+    start(SERVER)
+    start(CLIENT, "-hcl=limits { rpc_rate = 2 rpc_max_burst = 80 }")
+    with step("the RPC rate of a client agent"):
+        statuses = [attempt(CLIENT, "GET", f"/v1/kv/x?token={token}").status for token in ["", STRANGER] * 80 + [ROOT_TOKEN] * 5]
+        expect("the limit", 429 in statuses)
+        expect("requests with a token", statuses[-5:], [200] * 5)
+
+
 def rates():
     start(SERVER, '-hcl=limits { request_limits { mode = "enforcing" read_rate = 2 write_rate = 2 } }')
     for method, refusal in (("GET", 429), ("PUT", 503)):
@@ -401,7 +412,7 @@ def disk():
 
 
 SCENARIOS = {one.__name__: one for one in (http_routes, streams, rpc_methods, grpc_services, open_files, shared_address,
-                                           http_memory, rpc_buffers, default_allow, rates, refusals, disk)}
+                                           http_memory, rpc_buffers, default_allow, client_rate, rates, refusals, disk)}
 
 
 def play(name):
