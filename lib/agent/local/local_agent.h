@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <span>
 #include <stop_token>
 #include <string>
@@ -267,8 +268,8 @@ class NodeAgent final : public model::LocalAgent {
   const Options options_;
   const filter::Schema service_schema_;
   const filter::Schema check_schema_;
-  std::map<std::string, std::int64_t, std::less<>> initial_until_;  // see RestartState::Check::expires
-  RestartState before_restart_;                                     // between load() and restore()
+  std::set<std::string, std::less<>> with_initial_status_;  // see RestartState::Check::expires
+  RestartState before_restart_;                             // between load() and restore()
   LocalState state_;
   AntiEntropy sync_;
   Confirmations confirmations_{env_, sync_};

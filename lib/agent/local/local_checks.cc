@@ -48,12 +48,9 @@ void NodeAgent::on_check_added(const model::CheckSpec& spec, std::size_t max_out
   if (proxies_ != nullptr) proxies_->on_check_added(spec);
   if (const auto saved = before_restart_.check_statuses.find(spec.id);
       saved != before_restart_.check_statuses.end()) {
-    if (saved->second.expires != 0) initial_until_[spec.id] = saved->second.expires;
-  } else if (store_ && !spec.status.empty()) {
-    const auto now = std::chrono::floor<std::chrono::seconds>(env_.clock().wall().time_since_epoch());
-    const bool is_reload = spec.origin == model::Origin::kConfig && initial_until_.contains(spec.id);
-    if (spec.ttl > Duration::zero() && !is_reload)
-      initial_until_[spec.id] = (now + std::chrono::floor<std::chrono::seconds>(spec.ttl)).count();
+    if (saved->second.expires != 0) with_initial_status_.insert(spec.id);
+  } else if (store_ && (!spec.status.empty() || with_initial_status_.contains(spec.id))) {
+    if (spec.ttl > Duration::zero()) with_initial_status_.insert(spec.id);
     note_restart_change();
   }
   keep_check(spec);
@@ -64,7 +61,7 @@ void NodeAgent::on_check_removed(const std::string& id) {
   aliases_.remove(id);
   kept_until_.erase(id);
   kept_states_.erase(id);
-  if (initial_until_.erase(id) > 0 || state_.checks().at(id).kind != model::CheckKind::kTtl)
+  if (with_initial_status_.erase(id) > 0 || state_.checks().at(id).kind != model::CheckKind::kTtl)
     note_restart_change();
   if (proxies_ != nullptr) proxies_->on_check_removed(id, state_.checks().at(id).service_id.str());
   if (!store_ || restoring_) return;

@@ -56,7 +56,7 @@ void NodeAgent::keep_state(const std::string& id, bool changed, Async<Unit>::Cal
   const auto slack = std::chrono::duration_cast<WallDuration>(std::min(check.ttl, kLongest) / 20);
   if (!changed && until >= deadline && until <= deadline + 2 * slack) return done(Unit{});
   until = deadline + slack;
-  const StoredState state{id, check.record->status.str(), check.record->output.str(), until};
+  const StoredState state{id, check.record->status.str(), check.record->output.str(), until, check.ttl};
   if (!changed) {
     done(Unit{});
     done = [](const Result<Unit>&) {};
@@ -80,8 +80,10 @@ std::optional<LocalState::LastWord> NodeAgent::recall(const std::string& id) {
     const std::chrono::seconds left =
         std::chrono::seconds(initial->second.expires) -
         std::chrono::floor<std::chrono::seconds>(env_.clock().wall().time_since_epoch());
-    return LocalState::LastWord{
-        initial->second.status, {}, std::min<std::chrono::seconds>(left, std::chrono::years(1))};
+    return LocalState::LastWord{initial->second.status,
+                                {},
+                                std::min<std::chrono::seconds>(left, std::chrono::years(1)),
+                                Duration(initial->second.ttl)};
   }
   before_restart_.check_statuses.erase(id);  // the report counts, also if it has expired
   StoredState& state = kept.mapped();
@@ -89,7 +91,7 @@ std::optional<LocalState::LastWord> NodeAgent::recall(const std::string& id) {
   if (state.expires <= env_.clock().wall()) return LocalState::LastWord{std::string(model::kCritical), {}};
   kept_until_[id] = state.expires;
   return LocalState::LastWord{std::move(state.status), std::move(state.output),
-                              state.expires - env_.clock().wall()};
+                              state.expires - env_.clock().wall(), state.ttl};
 }
 
 Status NodeAgent::refuse_if_full() const {
@@ -153,12 +155,15 @@ RestartState NodeAgent::restart_state() const {
   RestartState state;
   for (const auto& [id, check] : state_.checks()) {
     if (check.record && check.is_unproven && check.denied) state.refused_checks.push_back(id);
-    const auto initial = initial_until_.find(id);
     if (!check.record || check.kind == CheckKind::kMaintenance ||
-        (check.kind == CheckKind::kTtl && initial == initial_until_.end()))
+        (check.kind == CheckKind::kTtl && !with_initial_status_.contains(id)))
       continue;
-    state.check_statuses[id] = {check.record->status.str(), static_cast<std::int64_t>(check.kind),
-                                check.kind == CheckKind::kTtl ? initial->second : 0};
+    const Duration deadline = env_.clock().wall().time_since_epoch() +
+                              std::min<Duration>(check.deadline - now(), std::chrono::years(1));
+    state.check_statuses[id] = {
+        check.record->status.str(), static_cast<std::int64_t>(check.kind),
+        check.kind == CheckKind::kTtl ? std::chrono::floor<std::chrono::seconds>(deadline).count() : 0,
+        check.ttl.count()};
   }
   for (const auto& [id, unit] : state_.units()) {
     if (unit.service && unit.sidecar) state.sidecar_ports.emplace(id, unit.service->port);

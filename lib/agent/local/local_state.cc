@@ -448,7 +448,7 @@ void LocalState::add_check(SyncUnit& unit, const CheckSpec& spec, Shape shape, D
     record.output = report->output;
     check.last_report = report->output;
     check.has_result = true;
-    ttl_left = std::min(ttl_left, report->ttl_left);
+    if (report->ttl == check.ttl) ttl_left = std::min(ttl_left, report->ttl_left);
   } else if (!known && shape != Shape::kMaintenance && options_.before_restart != nullptr) {
     const auto& statuses = options_.before_restart->check_statuses;
     if (const auto last = statuses.find(id); last != statuses.end() &&

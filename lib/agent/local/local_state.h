@@ -128,7 +128,8 @@ class LocalState {
   struct LastWord {
     std::string status;
     std::string output;
-    Duration ttl_left = Duration::max();
+    Duration ttl_left{};
+    Duration ttl{};  ///< a check with another TTL starts it again
   };
   struct Options {
     std::size_t max_output = health::kDefaultMaxOutput;

@@ -13,6 +13,7 @@ void describe(Archive& archive, R& check) {
   archive.field("Status", check.status);
   archive.field("Kind", check.kind);
   archive.field("Expires", check.expires, {.omit_empty = true});
+  archive.field("TTL", check.ttl, {.omit_empty = true});
 }
 
 template <class Archive, codec::Described<RestartState> R>

@@ -20,6 +20,7 @@ struct RestartState {
     std::string status{};
     std::int64_t kind = 0;     ///< a model::CheckKind; the status is void for another one
     std::int64_t expires = 0;  ///< the initial status of a TTL check, in Unix seconds; a report overrides it
+    std::int64_t ttl = 0;      ///< to which `expires` belongs, in nanoseconds
   };
   std::map<std::string, Check> check_statuses{};        ///< by check ID
   std::map<std::string, std::int64_t> sidecar_ports{};  ///< by service ID

@@ -73,6 +73,7 @@ struct StateFile {
   std::string output;
   std::string status;
   std::int64_t expires = 0;  // seconds of Unix
+  std::int64_t ttl = 0;      // nanoseconds
 };
 
 template <class Archive, codec::Described<StateFile> R>
@@ -81,6 +82,7 @@ void describe(Archive& archive, R& file) {
   archive.field("Output", file.output);
   archive.field("Status", file.status);
   archive.field("Expires", file.expires);
+  archive.field("TTL", file.ttl, {.omit_empty = true});
 }
 /// @}
 
@@ -113,8 +115,8 @@ Status parse(std::string_view text, StoredState& stored) {
   StateFile file;
   if (Status status = codec::from_json(text, file, kRead); !status.ok()) return status;
   if (file.check_id.empty()) return incomplete();
-  stored = {std::move(file.check_id), std::move(file.status), std::move(file.output),
-            moment_of(file.expires)};
+  stored = {std::move(file.check_id), std::move(file.status), std::move(file.output), moment_of(file.expires),
+            Duration(file.ttl)};
   return {};
 }
 
@@ -130,7 +132,8 @@ std::string to_json(const StoredCheck& stored) {
 
 std::string to_json(const StoredState& stored) {
   const auto expires = std::chrono::floor<std::chrono::seconds>(stored.expires.time_since_epoch());
-  return codec::to_json(StateFile{stored.check_id, stored.output, stored.status, expires.count()});
+  return codec::to_json(
+      StateFile{stored.check_id, stored.output, stored.status, expires.count(), stored.ttl.count()});
 }
 
 }  // namespace discovery::agent

@@ -38,6 +38,7 @@ struct StoredState {
   std::string status;
   std::string output;
   std::chrono::system_clock::time_point expires;  ///< then it means nothing any more
+  Duration ttl{};  ///< to which `expires` belongs; zero in the files of Consul and earlier releases
 };
 
 /// \name Between these and the text of their files
