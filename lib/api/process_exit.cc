@@ -105,7 +105,7 @@ void add_exit_handling(std::shared_ptr<AgentCore> core, node::StackThread& threa
   [[maybe_unused]] static const int registered = std::atexit(flush_live_agents);
   tls::call_before_cleanup(stop_live_agents);
   (void)core->post([agent = std::weak_ptr(core), &thread] {
-    thread_local const ExitOnLoop kGuard{agent, thread};
+    thread_local const ExitOnLoop guard{agent, thread};
   });
   const auto entry = std::make_shared<LiveAgents::Entry>();
   entry->core = std::move(core);

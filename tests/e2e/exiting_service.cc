@@ -64,7 +64,7 @@ int end_callback_thread() {
 void exit_in_callback(bool of_watch) {
   static std::mutex mutex;
   static std::atomic<bool> started = false;
-  static const std::jthread kReader([](const std::stop_token& stop) {
+  static const std::jthread reader([](const std::stop_token& stop) {
     while (!stop.stop_requested()) (void)global_service.agent->kv().get("k").get();
   });
   const auto leave = [](const auto&) {
@@ -75,7 +75,7 @@ void exit_in_callback(bool of_watch) {
       });
     std::exit(0);  // NOLINT(concurrency-mt-unsafe): what is tested
   };
-  static const std::jthread kWatcher([=] {
+  static const std::jthread watcher([=] {
     auto quiet = global_service.agent->registry().watch("none");
     auto watch = global_service.agent->registry().watch("a");
     started.wait(false);
