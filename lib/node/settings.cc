@@ -228,6 +228,7 @@ server::ServerOptions server_options(const Config& config, const agent::AgentIde
                  .key_list_policy = config.acl.enable_key_list_policy,
                  .conceal = config.acl.conceal,
                  .initial_management = config.acl.tokens.initial_management,
+                 .initial_dns = config.acl.tokens.initial_dns,
                  .agent_recovery = config.acl.tokens.agent_recovery,
                  .reset_file = config.data_dir.empty() ? "" : config.data_dir + "/acl-bootstrap-reset",
                  .primary = config.acl.enabled ? options.primary : "",

@@ -20,7 +20,6 @@
 #include "lib/foundation/base/user_text.h"
 #include "lib/foundation/env/posix_files.h"
 #include "lib/foundation/env/random.h"
-#include "lib/model/acl/initial_tokens.h"
 #include "lib/net/tls/trial.h"
 
 namespace discovery::cli::secure {
@@ -245,7 +244,7 @@ Status create_cluster(Context& context, const std::string& root, const std::stri
       return invalid_argument(
           root + file + " already exists. To change that cluster, use -add-server, -add-client or -renew.");
   }
-  const std::string token = model::mark_for_dns_token(new_secret());
+  const std::string token = new_secret();
   const Result<KeyPair> authority = make_authority({}, "consul", kAuthorityDays);
   if (!authority.ok()) return authority.status();
   Cluster cluster{.root = root,
@@ -255,7 +254,7 @@ Status create_cluster(Context& context, const std::string& root, const std::stri
                                .gossip_key = new_gossip_key(),
                                .bootstrap_expect = static_cast<int>(servers.size()),
                                .initial_management = token,
-                               .dns_token = model::initial_dns_token(token)},
+                               .dns_token = new_secret()},
                   .machines = {Machine{.name = kBareClient}}};
   const Result<std::vector<Machine>> machines = plan_machines(context, cluster, true, servers);
   if (!machines.ok()) return machines.status();

@@ -113,6 +113,7 @@ acl {
   tokens {
 )";
   if (machine.server) text += line("    initial_management", settings.initial_management);
+  if (machine.server) text += line("    initial_dns", settings.dns_token);
   text += line("    agent", tokens.agent);
   text += line("    dns", machine.server || tokens.agent.empty() ? settings.dns_token : tokens.agent);
   text += line("    agent_recovery", tokens.recovery);

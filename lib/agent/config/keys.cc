@@ -302,6 +302,7 @@ constexpr AgentKey kKeys[] = {
     at<&C::default_intention_policy>("default_intention_policy"),
     at<&C::acl, &AclConfig::enable_token_persistence>("acl.enable_token_persistence"),
     at<&C::acl, &AclConfig::tokens, &AclTokensConfig::initial_management>("acl.tokens.initial_management"),
+    at<&C::acl, &AclConfig::tokens, &AclTokensConfig::initial_dns>("acl.tokens.initial_dns"),
     at<&C::acl, &AclConfig::tokens, &AclTokensConfig::agent_recovery>("acl.tokens.agent_recovery", kReload),
     at<&C::acl, &AclConfig::tokens, &AclTokensConfig::default_token>("acl.tokens.default", kReload),
     at<&C::acl, &AclConfig::tokens, &AclTokensConfig::agent>("acl.tokens.agent", kReload),

@@ -164,6 +164,7 @@ struct AclTokensConfig {
   std::string initial_management, agent_recovery, default_token, agent, replication;
   std::string config_file_service_registration, dns;
   std::string program;  ///< of calls through the C++ API; no key
+  std::string initial_dns{};
 };
 
 /// The token for the host program's calls and services.

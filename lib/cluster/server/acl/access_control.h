@@ -35,7 +35,8 @@ struct AclOptions {
   bool key_list_policy = false;      ///< listing keys takes the right to list them
   bool conceal = false;              ///< what a caller may not read is answered for as if it were absent
   std::string initial_management{};  ///< the secret of a first token that may do everything; empty: none
-  std::string agent_recovery{};      ///< a secret that always lets its holder into this agent; empty: none
+  std::string initial_dns{};     ///< the secret of a token for lookups, created with that one; empty: none
+  std::string agent_recovery{};  ///< a secret that always lets its holder into this agent; empty: none
   std::string
       reset_file{};  ///< an operator's word that the first token may be made anew; see settle_bootstrap()
   /// \name Of a secondary datacenter

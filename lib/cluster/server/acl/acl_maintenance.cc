@@ -6,7 +6,6 @@
 
 #include "lib/cluster/state/acl.h"
 #include "lib/model/acl/acl.h"
-#include "lib/model/acl/initial_tokens.h"
 #include "lib/model/acl/policy_templates.h"
 
 namespace discovery::server {
@@ -70,7 +69,7 @@ std::vector<model::Command> first_acls(const state::Snapshot& snapshot, const Ac
   }
   if (!options.initial_management.empty() &&
       !state::find_token_by_secret(snapshot, options.initial_management)) {
-    add_dns_token(snapshot, model::initial_dns_token(options.initial_management), now, random, commands);
+    add_dns_token(snapshot, options.initial_dns, now, random, commands);
     AclToken token =
         make_token(env::random_uuid(random), options.initial_management, "Initial Management Token", now);
     token.policies = {{std::string(model::kGlobalManagement), ""}};
