@@ -91,6 +91,8 @@ struct ExitOnLoop {
   ~ExitOnLoop() {
     const std::shared_ptr<AgentCore> core = agent.lock();
     if (!core || !core->on_loop()) return;  // the thread ends in order
+    // A callback can run while a log entry is being applied, and a nested loop would apply it again.
+    if (core->in_process()) return;
     base::loop_is_exiting() = true;
     // The destructors of registrations come too late for this loop.
     (void)core->post([core = core.get()] { core->owners().deregister_all(); });
