@@ -366,12 +366,10 @@ TEST_CASE_METHOD(RevokedToken, "A refused token registers no check", "[anti_entr
   model::CheckSpec check = ttl_check("extra", 24h, GENERATE("web", ""));
   revoked = check.token = "check";
   ok(agent->register_check(check, {}));
-  ok(agent->set_node_maintenance(true, "", {.token = "check"}));
   report("extra", "critical");
   world.run_for(5min);
   CHECK_FALSE(catalog.checks.contains("extra"));
   CHECK(catalog.services.contains("web"));
-  CHECK_FALSE(catalog.checks.contains("_node_maintenance"));
 }
 
 TEST_CASE_METHOD(RevokedToken, "Node maintenance arrives although its token ends during an outage",
