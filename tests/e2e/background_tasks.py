@@ -86,8 +86,9 @@ def fill(disk):
 
 
 def block(directory):
-    shutil.rmtree(directory, ignore_errors=True)
-    directory.touch()
+    while not directory.is_file():  # the agent may create it again
+        shutil.rmtree(directory, ignore_errors=True)
+        directory.touch()
 
 
 def client_of(server, **config):
@@ -222,7 +223,6 @@ def break_reload():
 def break_backup():
     node = Node(snapshot_dir="backups", snapshot_interval="1s")
     eventually("a backup", lambda: list(pathlib.Path("backups").glob("*")))
-    os.rename("backups", "moved")
     block(pathlib.Path("backups"))
     yield node
     os.remove("backups")

@@ -42,7 +42,7 @@ def start_secure_cluster():
     for config, address in zip(configs, SERVERS, strict=True):
         common = f'client_addr = "{address}"\ndisable_update_check = true\nauto_encrypt {{ allow_tls = true }}\n'
         config.write_text(config.read_text() + common)
-    extensions = "(conceal|refuse_browser_writes|production|dns) = .*"
+    extensions = "(conceal|refuse_browser_writes|production|initial_dns|dns) = .*"
     configs[1].write_text(re.sub(extensions, "", configs[1].read_text()))  # this server may be Consul
     for number, program in enumerate([DAEMON, sys.argv[1] if len(sys.argv) > 1 else DAEMON]):
         spawn(f"d{number}", program, "agent", f"-config-file={configs[number]}", f"-node=d{number}", f"-data-dir=d{number}")

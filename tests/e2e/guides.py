@@ -145,7 +145,8 @@ def check_paused_agent():
 def check_foreign_client():
     shell(CLIENT, "discoveryd secure alien 10.0.0.9; cp -r cluster/app-1 stray; cp alien/client/agent*.pem stray")
     text = outcome(CLIENT, "discoveryd secure -install -http-addr=127.0.0.1:1 stray")
-    expect("a foreign certificate is refused without the agent's help", "would refuse" in text and text.endswith("failed\n"), seen=text)
+    expect("a foreign certificate is refused without the agent's help",
+           "would refuse" in text and text.endswith("failed\n"), seen=text)
 
 
 def check_added_agents():

@@ -123,7 +123,7 @@ def check_dns_token():
 def check_directory_of_0_3():
     secure("-dc=east", "old", "127.0.0.11")
     for path in Path("old").glob("*/agent.hcl"):
-        path.write_text(re.sub(r"(node_name|production|dns) = .*", "", path.read_text()))
+        path.write_text(re.sub(r"(node_name|production|initial_dns|dns) = .*", "", path.read_text()))
     os.remove("old/server-1/management.token")
     expect("validate takes -data-dir", cli("validate", "-data-dir=data", "old/server-1")[0], 0)
     secure("-renew", "old")
