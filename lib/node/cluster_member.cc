@@ -5,7 +5,6 @@
 #include <functional>
 #include <utility>
 
-#include "lib/agent/local/connection_limits.h"
 #include "lib/cluster/gossip/consul_pool.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/base/user_text.h"
@@ -127,8 +126,7 @@ FirstServers first_servers(const std::vector<server::KnownServer>& known, unsign
 
 ClusterMember::ClusterMember(Parts parts)
     : parts_(std::move(parts)),
-      port_(parts_.env, {.max_connections = agent::connection_limits(parts_.config).server,
-                         .max_per_address = static_cast<std::size_t>(
+      port_(parts_.env, {.max_per_address = static_cast<std::size_t>(
                              std::max(parts_.config.limits.rpc_max_conns_per_client, 0)),
                          .first_byte = timeout_or_none(parts_.config.limits.rpc_handshake_timeout)}),
       transport_(parts_.env, transport_options(parts_.config, parts_.tls)),

@@ -49,7 +49,8 @@ def start(address, *flags, files=4096, sink="", per_address=0):
     role = ["-server", "-bootstrap", PATIENT] if address == SERVER else [f"-retry-join={SERVER}"]
     spawn(address, "prlimit", f"--nofile={files}", f"--data={2 << 30}", DAEMON, "agent", "-ui", "-grpc-port=8502", *role,
           *agent_flags(address.replace(".", "-"), address, address), DEFAULT_DENY, f"-log-file={address}/agent.txt",
-          '-hcl=acl { token_ttl = "1s" } performance { event_loops = 2 }', f"-hcl=limits {{ http_max_conns_per_client = {per_address} }}",
+          '-hcl=acl { token_ttl = "1s" } performance { event_loops = 2 }',
+          f"-hcl=limits {{ http_max_conns_per_client = {per_address} }}",
           f'-hcl=audit {{ enabled = true sink "main" {{ path = "{address}/audit.json" {sink} }} }}', *flags)
     wait_for("the agent", lambda: call(address, "kv/x", 1))
 
@@ -282,13 +283,11 @@ def grpc_services():
 def open_files():
     start(SERVER, files=FEW_FILES)
     with step("all ports together leave file descriptors"), Crowd() as crowd:
-        for number in range(FEW_FILES):
-            crowd.send(SERVER, 8300, b"\0", f"127.0.1.{1 + number // 100}")
+        for _ in range(FEW_FILES):
             crowd.send(SERVER, 8502, grpc_calls([]))
             crowd.send(SERVER, 8600, b"")
             crowd.ask(SERVER, "", f"/v1/catalog/nodes?index={NEVER}")
         eventually("a snapshot", lambda: attempt(SERVER, "GET", f"/v1/snapshot?token={ROOT_TOKEN}", timeout=2).status == 200, 4)
-        expect("an RPC call", "Nodes" in Caller(SERVER, 8300).call("Catalog.ListNodes", Datacenter="dc1", Token=ROOT_TOKEN))
 
 
 def shared_address():
@@ -345,17 +344,9 @@ def default_allow():
         for _ in range(400):
             call(SERVER, "kv/x", 1, token=STRANGER)
         for _ in range(3):
-            attempt(SERVER, "PUT", "/v1/session/destroy/" + attempt(SERVER, "PUT", "/v1/session/create", {"NodeChecks": []}).value["ID"])
+            session = attempt(SERVER, "PUT", "/v1/session/create", {"NodeChecks": []}).value["ID"]
+            attempt(SERVER, "PUT", f"/v1/session/destroy/{session}")
         eventually("the lines", lambda: sum('"session.delete"' in line for line in audit_lines(SERVER)) == 3)
-
-
-def client_rate():
-    start(SERVER)
-    start(CLIENT, "-hcl=limits { rpc_rate = 2 rpc_max_burst = 80 }")
-    with step("the RPC rate of a client agent"):
-        statuses = [attempt(CLIENT, "GET", f"/v1/kv/x?token={token}").status for token in ["", STRANGER] * 80 + [ROOT_TOKEN] * 5]
-        expect("the limit", 429 in statuses)
-        expect("requests with a token", statuses[-5:], [200] * 5)
 
 
 def rates():
@@ -412,7 +403,7 @@ def disk():
 
 
 SCENARIOS = {one.__name__: one for one in (http_routes, streams, rpc_methods, grpc_services, open_files, shared_address,
-                                           http_memory, rpc_buffers, default_allow, client_rate, rates, refusals, disk)}
+                                           http_memory, rpc_buffers, default_allow, rates, refusals, disk)}
 
 
 def play(name):

@@ -105,7 +105,6 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     ReplyDecoder::Format format{};  ///< `read` and `list`, for a large reply
     std::shared_ptr<EditReceiver> edits{};
     std::shared_ptr<std::string> responder{};  ///< if set, receives the address of each server that responds
-    bool verifies_token = false;               ///< it fails with an unknown token
   };
 
   Impl(env::Env& env, Options options) : env_(env), options_(std::move(options)) {
@@ -163,14 +162,11 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
 
   void call(Request request, const Call& how, Done done) {
     if (over_) return done({gone()});
-    if (options_.admit) {
-      Status refused = options_.admit(accepted_.standing(how.token, env_.clock().monotonic()));
-      if (!refused.ok()) return done({std::move(refused)});
-    }
+    if (Status refused = options_.admit ? options_.admit() : Status(); !refused.ok())
+      return done({std::move(refused)});
     const std::uint64_t number = ++last_number_;
     Calling& calling = calls_[number];
     calling.request = std::move(request);
-    if (options_.admit) calling.token = how.token;
     calling.timeout = how.timeout > Duration::zero() ? how.timeout
                       : calling.request.waits > Duration::zero()
                           ? calling.request.waits + calling.request.waits / 16 + kGrace
@@ -213,7 +209,6 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     if (call_as.datacenter.empty()) call_as.datacenter = model::datacenter_of(command);
     complete(call_as);
     Request request{.method = std::string(method->name), .writes = true};
-    request.verifies_token = !std::holds_alternative<model::AclCommand>(command);
     method->write_arguments(request.arguments, command, call_as);
     request.format.list = method->list;
     request.format.read = [method, losing = losing_of(command)](std::string_view bytes) {
@@ -290,8 +285,6 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     request.for_leader = options_.asks_leader && read.min_index == 0 &&
                          read.consistency != Consistency::kStale &&
                          read.call.datacenter == options_.datacenter;
-    request.verifies_token =
-        !model::serving_of(query).is_public && !std::holds_alternative<model::GetAclRecord>(query);
     method->write_arguments(request.arguments, query, read);
     auto asked = std::make_shared<const model::Query>(std::move(query));
     std::shared_ptr<BlockingCall> blocking;
@@ -448,7 +441,6 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
  private:
   struct Calling {
     Request request{};
-    std::string token{};
     Duration timeout{}, until{}, hold_until{};
     Duration asked{};  ///< when it went to `server`
     std::string server{};
@@ -644,17 +636,12 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     const auto at = calls_.find(number);
     auto ended = calls_.extract(at);
     ended.mapped().stop.reset();
-    if (ending.reply.ok() && ended.mapped().request.verifies_token)
-      accepted_.accept(ended.mapped().token, env_.clock().monotonic());
-    if (!ending.reply.ok() && failure_of(ending, false).code() == Code::kUnauthenticated)
-      accepted_.reject(ended.mapped().token);
     (*ended.mapped().done)(std::move(ending));
   }
 
   env::Env& env_;
   Options options_;
   bool over_ = false;
-  AcceptedTokens accepted_;
   std::vector<std::string> servers_;  ///< the first is asked
   std::string leader_;                ///< one of them, or empty
   Duration leader_until_{};

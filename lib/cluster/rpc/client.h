@@ -9,7 +9,6 @@
 
 #include <discovery/status.h>
 
-#include "lib/cluster/rpc/accepted_tokens.h"
 #include "lib/cluster/rpc/server_connection.h"
 #include "lib/cluster/rpc/sharing.h"
 #include "lib/foundation/env/env.h"
@@ -53,7 +52,7 @@ class Client final : public model::Backend {
     /// minute all others do.
     bool asks_leader = false;
     /// Called before each call, which fails with a status that is not ok.
-    std::function<Status(TokenStanding)> admit{};
+    std::function<Status()> admit{};
     /// Called for each admitted call that fails, unless its caller cancelled it.
     std::function<void()> on_failure{};
     /// Set by a server that forwards, so that a large reply does not duplicate the keys in its own state.
