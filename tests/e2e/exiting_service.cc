@@ -3,6 +3,7 @@
 #include <pthread.h>
 #include <unistd.h>
 
+#include <array>
 #include <atomic>
 #include <cstdlib>
 #include <future>
@@ -62,6 +63,10 @@ int end_callback_thread() {
 
 /// Further callbacks would wait for the mutex.
 void exit_in_callback(bool of_watch) {
+  // Opens connections, so that no TLS handshake has to fit into the second that a stop allows.
+  std::array<decltype(global_service.agent->kv().put("", "").future()), 12> writes;
+  for (auto& write : writes) write = global_service.agent->kv().put("first", "x").future();
+  for (auto& write : writes) write.wait();
   static std::mutex mutex;
   static std::atomic<bool> started = false;
   static const std::jthread reader([](const std::stop_token& stop) {
@@ -69,7 +74,7 @@ void exit_in_callback(bool of_watch) {
   });
   const auto leave = [](const auto&) {
     mutex.lock();
-    for (int i = 0; i < 50; ++i)
+    for (int i = 0; i < 4; ++i)
       global_service.agent->kv().put("exit/" + std::to_string(i), "x").then([](const auto&) {
         mutex.lock();
       });

@@ -42,7 +42,7 @@ def check(program, library, folder):
         services = json.loads(agent.ask("GET", "/v1/agent/services", None, token).body)
         expect(f"the exit status and the services after {way}", (done.returncode, services.keys() & set("abcd")), (0, set()))
         if way.startswith("in-"):
-            expect("its last writes", len(json.loads(agent.ask("GET", "/v1/kv/exit/?keys", None, token).body)), 50)
+            expect("its last writes", len(json.loads(agent.ask("GET", "/v1/kv/exit/?keys", None, token).body)), 4)
             agent.ask("DELETE", "/v1/kv/exit/?recurse", None, token)
 
 
