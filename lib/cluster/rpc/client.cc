@@ -41,6 +41,8 @@ constexpr Duration kLeaderKnown = std::chrono::minutes(1);
 constexpr Duration kLeaderPatience = std::chrono::seconds(1);
 /// The timeout and the least interval of probes for a server with a current state.
 constexpr Duration kSearchInterval = std::chrono::seconds(1);
+/// How long a server that did not respond stays behind the others in a new list.
+constexpr Duration kUnreachablePeriod = std::chrono::minutes(1);
 constexpr std::size_t kMaxVerifiedSnapshots = 64;
 /// Half of a server's limit of streams per connection, because it sees the end of a stream later.
 constexpr std::size_t kMaxCallsPerConnection = 8192;
@@ -144,6 +146,12 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
       return std::find(servers_.begin(), servers_.end(), address) != servers_.end();
     };
     if (!is_server(leader_)) leader_.clear();
+    std::erase_if(unreachable_until_, [&, now = env_.clock().monotonic()](const auto& known) {
+      return !is_server(known.first) || known.second <= now;
+    });
+    std::stable_partition(servers_.begin(), servers_.end(), [this](const std::string& address) {
+      return !unreachable_until_.contains(address);
+    });
     for (auto& [number, calling] : calls_) {
       const bool astray = calling.ticket && !is_server(calling.server);
       if (astray && calling.request.writes) {
@@ -601,6 +609,8 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     const Code code = ending.reply.status().code();
     const bool lost = !ending.answered && !(calling.request.writes && ending.sent) &&
                       (code == Code::kUnavailable || code == Code::kDeadlineExceeded);
+    if (ending.answered) unreachable_until_.erase(calling.server);
+    if (lost) unreachable_until_[calling.server] = env_.clock().monotonic() + kUnreachablePeriod;
     if (ending.reply.ok() || !(lost || was_not_begun(ending))) return finish(number, std::move(ending));
     if (calling.shortcut) {
       note_leader({});
@@ -645,6 +655,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
   std::vector<std::string> servers_;  ///< the first is asked
   std::string leader_;                ///< one of them, or empty
   Duration leader_until_{};
+  std::map<std::string, Duration> unreachable_until_;  ///< by address
   LargeReplies large_replies_{env_};
   RecentVersions versions_{env_, kMaxRecentReceivedBytes};
   std::multimap<std::string, std::unique_ptr<ServerConnection>> connections_;

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "lib/cluster/rpc/methods.h"
-#include "lib/foundation/base/backoff.h"
 #include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/base/retry.h"
 #include "lib/foundation/env/loop_tasks.h"
 #include "lib/model/catalog/prepared_query.h"
 #include "lib/model/staleness.h"
@@ -16,7 +16,6 @@
 namespace discovery::rpc {
 namespace {
 
-constexpr base::Backoff kWatchBackoff{std::chrono::milliseconds(100), std::chrono::seconds(10), 0.5};
 /// When an answer comes at once and says nothing new, the next one is asked for only after this.
 constexpr Duration kNothingNew = std::chrono::milliseconds(100);
 constexpr Duration kPolling = std::chrono::seconds(1);
@@ -171,7 +170,7 @@ void WatchedQuestion::on_answer(Result<model::Answer> answer) {
     if (latest_ && std::exchange(latest_->meta.live, false)) latest_->meta.as_of = answered_at_;
     const bool is_news = failures_ == 0 || denied != was_denied;
     read_.min_index = 0;  // the end of an outage is news, whatever has changed
-    ask_in(kWatchBackoff.jittered(failures_++, env_.random()));
+    ask_in(base::kRetryBackoff.jittered(failures_++, env_.random()));
     if (is_news) tell([&](model::Sink& sink) { sink.on_error(answer.status()); });
     return;
   }

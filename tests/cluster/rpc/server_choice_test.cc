@@ -85,6 +85,17 @@ TEST_CASE("Snapshots and leadership transfers find a working server", "[rpc][ser
   CHECK(servers.run(operation).to_string() == Status().to_string());
 }
 
+TEST_CASE("A new server is tried before those that have just failed to respond", "[rpc][servers]") {
+  TwoServers servers;
+  servers.client->set_servers({kOther, "10.0.0.1:8302"});
+  REQUIRE_FALSE(servers.run("save").ok());
+  servers.client->set_servers({kOther, "10.0.0.1:8302", kGood});
+  CHECK(servers.client->server() == kGood);
+  servers.client->set_servers({kGood});
+  servers.client->set_servers({kOther, kGood});  // it has joined again
+  CHECK(servers.client->server() == kOther);
+}
+
 TEST_CASE("Snapshots and leadership transfers say why no server works", "[rpc][servers]") {
   const std::string operation = GENERATE("save", "restore", "transfer");
   INFO(operation);
