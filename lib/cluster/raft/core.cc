@@ -18,6 +18,10 @@ constexpr Duration kFullPause = std::chrono::milliseconds(100);
 constexpr std::size_t kMaxWaiting = 65536;
 constexpr Duration kShortestSilence = std::chrono::milliseconds(500);
 constexpr Duration kTimeForSurvivors = std::chrono::seconds(15);
+
+bool has_majority(const Configuration& members, const std::vector<std::string>& votes) {
+  return members.quorum([&](const Server& server) { return std::ranges::count(votes, server.id) > 0; });
+}
 constexpr std::size_t kNoLimit = std::size_t{1} << 62;
 
 }  // namespace
@@ -452,18 +456,17 @@ void Core::note_survivor(const std::string& id, const Position& last) {
   if (last > own && !leapt_.contains(id)) output_.changed |= !std::exchange(outranked_, true);
 }
 
-/// A majority of survivors need not have every committed entry, so it gives the others time to object.
+/// A majority of survivors need not have every committed entry. Only a majority of the previous voters has,
+/// and it still gives the others time to object, because the directories may be copies of different ages.
 bool Core::awaits_all_survivors() {
   if (log_.last_before_recovery() == log_.last() || votes_.size() >= configuration().voters()) return false;
   if (!unanimous_until_) unanimous_until_ = now_ + kTimeForSurvivors;
-  return now_ < *unanimous_until_;
+  const Configuration previous = log_.mark(log_.last_before_recovery().index).configuration;
+  return now_ < *unanimous_until_ || !has_majority(previous, votes_);
 }
 
 void Core::count_votes() {
-  const bool won = configuration().quorum([&](const Server& server) {
-    return std::find(votes_.begin(), votes_.end(), server.id) != votes_.end();
-  });
-  if (!won || awaits_all_survivors()) return;
+  if (!has_majority(configuration(), votes_) || awaits_all_survivors()) return;
   if (role_ == Role::kPreCandidate) return stand(false);
   lead();
 }

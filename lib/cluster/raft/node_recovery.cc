@@ -155,9 +155,10 @@ Status Node::write_first_members(const std::vector<Server>& servers, bool founds
 Status Node::impose_members(const Configuration& members, Storage& storage) {
   if (Status undone = undo_pending_recovery(storage); !undone.ok()) return undone;
   const Position last = storage.log.last();
-  note(Level::kWarn, "recovering with the entries up to " + std::to_string(last.index) + ", as one of " +
-                         std::to_string(members.servers.size()) +
-                         " servers; an election waits up to 15 s for all of them");
+  note(Level::kWarn,
+       "recovering with the entries up to " + std::to_string(last.index) + ", as one of " +
+           std::to_string(members.servers.size()) +
+           " servers; start all of them, because the election waits for the one with the most entries");
   ClusterId& cluster = storage.hard.cluster;
   const ClusterId previous = cluster != 0 ? cluster : storage.log.identity().id;
   cluster = id_after_recovery(previous, members, unique_number(env_.random().next(), env_, options_.core.id));

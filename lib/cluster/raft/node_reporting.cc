@@ -21,6 +21,10 @@ std::string_view Node::obstacle() const noexcept {
            "recover "
            "with only the Consul servers in peers.json, then add this one with an empty raft directory";
   }
+  if (core_->leader().empty() && core_->log().last_before_recovery() != core_->log().last()) {
+    return "the recovery waits for the servers in peers.json. Start them all; if one is lost, restart the "
+           "others with a peers.json without it";
+  }
   if (core_->staged() != nullptr && core_->role() == Role::kLeader && !leads_)
     return "a restored snapshot is staged here, and too few servers have stored it; start them or free their "
            "disks";

@@ -213,11 +213,10 @@ Status StorageLoader::judge() {
     findings_.push_back(path(kHardStateFile) + " is missing");
   const bool lost_entries = last.index < expected_ || damaged_staging_;
   // Its vote could elect a survivor that lacks entries which another one still has.
-  if (parts_.recovers_with_others && (lost_entries || hard.repairing)) {
-    return {
-        Code::kDataLoss,
-        "this server has lost damaged Raft data, so it cannot recover together with others. List only the "
-        "server with the most data in peers.json, then add the others with empty data directories"};
+  if (parts_.recovers_with_others && (lost_entries || hard.repairing || (hard.recovering && last.term > 1))) {
+    return {Code::kDataLoss,
+            "this server may have lost Raft data, so it cannot recover together with others. List only the "
+            "server with the most data in peers.json, then add the others with empty data directories"};
   }
   if (lost_entries && (parts_.accepts_loss ? last.term == 0 : was_alone())) return refusal();
   if (parts_.accepts_loss && last.term == 0) {

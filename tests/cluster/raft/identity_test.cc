@@ -93,31 +93,62 @@ TEST_CASE("The survivor with the most entries leads, also against a majority", "
   std::vector<Server> members = world.places[0].node->core().configuration().servers;
   const std::size_t best = GENERATE(2U, 3U);
   members.resize(2 * best - 1);  // of five, the last one stays down
+  const Duration pause = GENERATE(10s, 60s);
   for (std::size_t at = 0; at < best; ++at) world.stop(at);
   world.write("late");
   for (std::size_t at = best; at < 7; ++at) world.stop(at);
   for (std::size_t at = 0; at <= best; ++at) {
     world.places[at].recover = members;
     REQUIRE(world.start(at).ok());
-    world.simulation.run_for(10s);
+    world.simulation.run_for(pause);
   }
   world.write("two");
   CHECK(world.agreed("one late two "));
 }
 
-TEST_CASE("A late survivor with a later term does not undo a recovery", "[raft][identity]") {
-  World world(5, GENERATE(range(1U, 6U)));
+TEST_CASE("Survivors that wait for a lost server go on with a shorter list", "[raft][identity]") {
+  World world(5, GENERATE(1U, 2U));
   world.write("one");
   REQUIRE(world.agreed("one "));
   world.simulation.run_for(1s);
   std::vector<Server> members = world.places[0].node->core().configuration().servers;
-  members.resize(3);
-  for (std::size_t at = 0; at < 5; ++at) world.stop(at);
-  for (std::size_t at = 2; at < 5; ++at) REQUIRE(world.start(at).ok());
-  world.write("lost");
   for (std::size_t at = 2; at < 5; ++at) world.stop(at);
-  for (std::size_t at = 0; at < 3; ++at) {
-    if (at == 2) {
+  const auto recover_with = [&](std::size_t listed) {
+    members.resize(listed);
+    for (std::size_t at = 0; at < 2; ++at) world.stop(at);
+    for (std::size_t at = 0; at < 2; ++at) {
+      world.places[at].recover = members;
+      REQUIRE(world.start(at).ok());
+    }
+  };
+  recover_with(3);
+  world.simulation.run_for(60s);
+  CHECK_THAT(std::string(world.places[0].node->obstacle()), Catch::Contains("peers.json without it"));
+  recover_with(2);
+  world.write("two");
+  CHECK(world.agreed("one two "));
+  CHECK(world.places[0].node->obstacle().empty());
+}
+
+TEST_CASE("A late survivor with a later term does not undo a recovery", "[raft][identity]") {
+  World world(3, GENERATE(range(1U, 6U)));
+  world.write("one");
+  REQUIRE(world.agreed("one "));
+  world.simulation.run_for(1s);
+  const std::vector<Server> members = world.places[0].node->core().configuration().servers;
+  for (std::size_t at = 0; at < 3; ++at) world.stop(at);
+  // A leader whose first entry reaches nobody.
+  for (std::size_t at = 1; at < 3; ++at) REQUIRE(world.start(at).ok());
+  const auto leads = [&](std::size_t at) { return world.places[at].node->core().role() == Role::kLeader; };
+  REQUIRE(world.simulation.run_until([&] { return leads(1) || leads(2); }, 60s));
+  const std::size_t late = leads(1) ? 1 : 2;
+  REQUIRE(world.places[late].node->core().log().last().term >
+          world.places[3 - late].node->core().log().last().term);
+  world.stop(3 - late);
+  world.simulation.run_for(1s);
+  world.stop(late);
+  for (const std::size_t at : {std::size_t{0}, 3 - late, late}) {
+    if (at == late) {
       world.simulation.run_for(15s);  // the others wait for it this long
       world.write("two");
     }
