@@ -98,7 +98,7 @@ add_dependencies(e2e_programs leader_candidate)
 
 add_executable(exiting_service EXCLUDE_FROM_ALL e2e/exiting_service.cc)
 discovery_own_code(exiting_service)
-target_link_libraries(exiting_service PRIVATE discovery::client OpenSSL::SSL)
+target_link_libraries(exiting_service PRIVATE discovery_internal OpenSSL::SSL)
 add_dependencies(e2e_programs exiting_service)
 
 # The programs of tests/backend_contract, linked as discovery::client with both optional backends is.

@@ -97,6 +97,7 @@ void AgentCore::run_queued() {
 }
 
 void AgentCore::detach() {
+  const bool loop_has_failed = has_own_thread_ && !on_loop();
   run_queued();
   owners_.stop();
   function_checks_.reset();
@@ -117,6 +118,8 @@ void AgentCore::detach() {
     if (task.essential) task.run();
   }
   is_attached_ = false;
+  while (loop_has_failed && run_next_callback()) {
+  }
 }
 
 bool AgentCore::enqueue(Task task) {
@@ -160,9 +163,25 @@ void AgentCore::call_back(std::function<void()> callback) {
   };
   {
     const std::lock_guard lock(mutex_);
-    if (env_ != nullptr) return env_->post(std::move(guarded));
+    if (env_ != nullptr && !has_own_thread_) return env_->post(std::move(guarded));
+    if (env_ != nullptr) {
+      callbacks_.emplace_back(std::move(guarded));
+      return env_->post([core = shared_from_this()] { core->run_next_callback(); });
+    }
   }
   guarded();
+}
+
+bool AgentCore::run_next_callback() {
+  std::unique_lock lock(mutex_);
+  if (callbacks_.empty()) return false;
+  const std::function<void()> callback = std::move(callbacks_.front());
+  callbacks_.pop_front();
+  lock.unlock();
+  in_callback_ = true;
+  callback();
+  in_callback_ = false;
+  return true;
 }
 
 bool AgentCore::on_loop() const {

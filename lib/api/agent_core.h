@@ -237,6 +237,11 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   void post_after(Duration delay, UniqueFunction<void()> task) {
     delayed_->run_after(delay, std::move(task));
   }
+  /// Completions get a turn of their own too, instead of running inside the state machine. REQUIRES: there
+  /// are no handles yet.
+  void defer_completions() { completions_ = executor_; }
+  /// Whether the loop is running a callback in a turn of its own. Threads: the loop's.
+  bool in_callback() const noexcept { return in_callback_; }
   bool on_loop() const;
   /// The loop's monotonic clock; nothing where there is no loop. Threads: any.
   std::optional<Duration> monotonic() const;
@@ -277,7 +282,7 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
       if (call.stop.stop_requested() || stop.stop_requested())
         return done(Status(Code::kCancelled, "the call was cancelled"));
       core->begin<T>(call, kind, std::move(stop), std::move(work),
-                     Completion<T>(core->host_, core, std::move(done)));
+                     Completion<T>(core->forked() ? core->host_ : core->completions_, core, std::move(done)));
     };
     return Async<T>::stoppable(std::move(begin), stop, executor_);
   }
@@ -292,6 +297,7 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   bool enqueue(Task task);
   void run_next();
   void run_queued();
+  bool run_next_callback();
 
   template <class T, class Work>
   void begin(const Call& call, CallKind kind, std::stop_source stop, Work work, Completion<T> completion) {
@@ -311,13 +317,16 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   mutable std::atomic<int> writes_ = 0;
   const std::shared_ptr<Executor> host_;
   std::shared_ptr<Executor> executor_;
-  bool in_process_ = true;           // as attach() has said, before there were handles
-  DirectBackend* direct_ = nullptr;  // likewise
-  bool has_own_thread_ = false;      // likewise
-  bool is_attached_ = false;         // the loop's
-  mutable std::mutex mutex_;         ///< guards the next two
-  env::Env* env_ = nullptr;          ///< null: there is no loop (any more)
-  std::deque<Task> tasks_;           ///< the loop has a turn for each
+  std::shared_ptr<Executor> completions_ = host_;
+  bool in_callback_ = false;
+  bool in_process_ = true;                       // as attach() has said, before there were handles
+  DirectBackend* direct_ = nullptr;              // likewise
+  bool has_own_thread_ = false;                  // likewise
+  bool is_attached_ = false;                     // the loop's
+  mutable std::mutex mutex_;                     ///< guards the next three
+  env::Env* env_ = nullptr;                      ///< null: there is no loop (any more)
+  std::deque<Task> tasks_;                       ///< the loop has a turn for each
+  std::deque<std::function<void()>> callbacks_;  ///< likewise
   Parts parts_;
   std::unique_ptr<FunctionChecks> function_checks_;  // made when there is one
   std::unique_ptr<Views> cluster_views_;             // likewise

@@ -91,8 +91,8 @@ struct ExitOnLoop {
   ~ExitOnLoop() {
     const std::shared_ptr<AgentCore> core = agent.lock();
     if (!core || !core->on_loop()) return;  // the thread ends in order
-    // A callback can run while a log entry is being applied, and a nested loop would apply it again.
-    if (core->in_process()) return;
+    // A log sink or stop callback can run while an entry is being applied, which a nested loop would repeat.
+    if (core->in_process() && !core->in_callback()) return;
     base::loop_is_exiting() = true;
     // The destructors of registrations come too late for this loop.
     (void)core->post([core = core.get()] { core->owners().deregister_all(); });
@@ -106,6 +106,7 @@ struct ExitOnLoop {
 void add_exit_handling(std::shared_ptr<AgentCore> core, node::StackThread& thread) {
   [[maybe_unused]] static const int registered = std::atexit(flush_live_agents);
   tls::call_before_cleanup(stop_live_agents);
+  if (core->in_process()) core->defer_completions();
   (void)core->post([agent = std::weak_ptr(core), &thread] {
     thread_local const ExitOnLoop guard{agent, thread};
   });

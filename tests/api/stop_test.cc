@@ -9,6 +9,7 @@
 #include <future>
 #include <memory>
 #include <optional>
+#include <stdexcept>
 #include <string>
 #include <thread>
 #include <utility>
@@ -20,6 +21,8 @@
 #include <discovery/health_checker.h>
 #include <discovery/lock.h>
 #include <discovery/resolver.h>
+
+#include "lib/api/running_agent.h"
 
 namespace discovery {
 namespace {
@@ -247,6 +250,18 @@ TEST_CASE("the child of a fork may destroy a watch that its parent is bringing n
 }
 
 #endif
+
+TEST_CASE("a fatal error on the loop does not drop pending callbacks", "[stop]") {
+  std::promise<void> called;
+  const auto running = api::RunningAgent::start(AgentOptions(), {});
+  REQUIRE(running.ok());
+  const auto core = (*running)->core();
+  REQUIRE(core->post([&] {
+    core->executor()->post([&] { called.set_value(); });
+    throw std::runtime_error("broken");
+  }));
+  CHECK(called.get_future().wait_for(20s) == std::future_status::ready);
+}
 
 }  // namespace
 }  // namespace discovery

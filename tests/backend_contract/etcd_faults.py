@@ -336,6 +336,12 @@ def polls_while_new_watches_are_silent_too(folder):
         if value != "first":
             etcd.set_key("k", value)
         until("the view", lambda: value_of(actor, "k"), value, within)
+    for number in range(40):
+        etcd.set_key("k", str(number))
+        if not actor.view("k")["live"]:
+            break
+        time.sleep(0.3)
+    expect("the view that keeps missing changes reports it", "missed a change" in str(actor.await_stale("k", 5)))
 
 
 def audit_repairs_busy_ranges(folder):

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs the two cluster examples, and an embedded server in a cluster that `discoveryd secure` has set up.
+"""Runs programs that exit in a callback, the two cluster examples, and an embedded server in a cluster that `discoveryd secure` has set up.
 
     tests/e2e/embedded_mixed.py [CONSUL]      the absolute path of a Consul binary, to be one of the servers
 """
@@ -67,7 +67,20 @@ def check_secure_cluster():
     embedded.stop()
 
 
+def check_exit_in_callbacks():
+    server = spawn("plain", DAEMON, "agent", "-server", "-bootstrap-expect=1", "-data-dir=plain", "-bind=127.0.0.31",
+                   "-client=127.0.0.31")
+    for mode in ("embedded", "127.0.0.32"), ("server", "127.0.0.33"), ("client", "127.0.0.34", "127.0.0.31"):
+        for way in "in-completion", "in-watch":
+            subprocess.run([f"{BUILD}/tests/exiting_service", way, *mode], check=True, timeout=60)
+            wait_for("the services to be gone", lambda: call("127.0.0.31", "catalog/service/a") == [])
+            written = subprocess.run([f"{BUILD}/tests/exiting_service", "count", *mode], timeout=60).returncode
+            assert written == 4, (mode, way, written)
+    server.kill()
+
+
 def scenario():
+    check_exit_in_callbacks()
     check_cluster_example()
     check_secure_cluster()
 

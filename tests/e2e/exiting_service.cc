@@ -1,10 +1,14 @@
-// Registers services at the agent of CONSUL_HTTP_ADDR, and exits in the way that its argument names.
+// Registers services, and exits in the way that its first argument names.
+//     exiting_service WAY                                        uses the agent of CONSUL_HTTP_ADDR
+//     exiting_service WAY embedded|server|client ADDRESS [JOIN]  uses the data directory ADDRESS
+// The way "count" returns the number of keys that exit_in_callback() has written, and deletes them.
 
 #include <pthread.h>
 #include <unistd.h>
 
 #include <array>
 #include <atomic>
+#include <chrono>
 #include <cstdlib>
 #include <future>
 #include <memory>
@@ -20,15 +24,40 @@
 
 namespace {
 
+discovery::AgentOptions options_of(const std::vector<std::string>& words) {
+  if (words.size() < 3) return *discovery::options_from_environment(std::getenv);
+  discovery::AgentOptions options;
+  options.node = words[1];
+  options.advertise = options.data_dir = words[2];
+  options.join.assign(words.begin() + 3, words.end());
+  if (words[1] == "client") options.mode = discovery::Mode::kClient;
+  if (words[1] == "server") {
+    options.mode = discovery::Mode::kServer;
+    options.bootstrap_expect = 1;
+  }
+  return options;
+}
+
+int count_last_writes(const discovery::AgentOptions& options) {
+  const auto agent = *discovery::Agent::start(options);
+  if (!agent->ready({.timeout = std::chrono::seconds(30)}).get().ok()) return -1;
+  int count = 0;
+  for (;; ++count) {
+    const std::string key = "exit/" + std::to_string(count);
+    if (!agent->kv().get(key).get()->value->has_value() || !agent->kv().erase(key).get().ok()) return count;
+  }
+}
+
 struct Service {
   std::unique_ptr<discovery::Agent> agent;
   std::vector<discovery::Registration> registrations;
 
-  void start() {
-    agent = *discovery::Agent::start(*discovery::options_from_environment(std::getenv));
+  void start(const discovery::AgentOptions& options) {
+    agent = *discovery::Agent::start(options);
     // Deregistering several needs new connections.
     for (const char* name : {"a", "b", "c", "d"})
       registrations.push_back(*agent->registry().add({.name = name}).get());
+    if (!agent->ready({.timeout = std::chrono::seconds(30)}).get().ok()) std::abort();
   }
 };
 
@@ -96,11 +125,13 @@ void exit_in_callback(bool of_watch) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  const std::string way = argc > 1 ? argv[1] : "";
+  const std::vector<std::string> words(argv + 1, argv + argc);
+  const std::string way = words.empty() ? "" : words.front();
+  if (way == "count") return count_last_writes(options_of(words));
   if (way == "thread-exit") return end_callback_thread();
   if (way == "openssl-first") OPENSSL_init_ssl(0, nullptr);
   Service local;
-  (way == "local" ? local : global_service).start();
+  (way == "local" ? local : global_service).start(options_of(words));
   local.registrations.clear();
   if (way.starts_with("in-")) exit_in_callback(way == "in-watch");
   std::exit(0);  // NOLINT(concurrency-mt-unsafe): what is tested
