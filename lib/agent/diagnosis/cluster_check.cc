@@ -66,7 +66,7 @@ Problem describe_missing_leader(const ClusterFacts& cluster) {
           failure.empty() ? "No leader is known, so writes and consistent reads fail."
                           : "This agent reaches no leader (" + printable(failure) + ").",
           "Start the stopped servers, and check the RPC port and the certificates. If a majority of the "
-          "servers is lost for good, recover with peers.json."};
+          "servers is lost for good, recover with a peers.json that lists only the servers that still run."};
 }
 
 void check_servers(const std::vector<AgentFacts>& agents, const RaftFacts& raft, Problems& problems) {

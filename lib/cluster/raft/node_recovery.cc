@@ -30,6 +30,18 @@ ClusterId id_after_recovery(ClusterId previous, const Configuration& members, st
   return recovered_cluster_id(previous, step);
 }
 
+/// A non-voter cannot win the election, so its log is overwritten.
+Status check_demotions(const Configuration& previous, const Configuration& members) {
+  if (previous.quorum([&](const Server& server) { return members.votes(server.id); })) return {};
+  for (const Server& server : members.servers) {
+    if (server.votes() || !previous.votes(server.id)) continue;
+    return invalid_argument(
+        "peers.json lists the voter " + server.id +
+        " as a non-voter, but it may have the only copy of committed entries. Remove its \"non_voter\"");
+  }
+  return {};
+}
+
 /// The cluster's previous ID, if the log ends with a recovery that no leader has followed.
 std::optional<ClusterId> pending_recovery(const Log& log) {
   const std::vector<Entry> tail = log.copy(log.last().index, log.last().index, 1);
@@ -154,6 +166,7 @@ Status Node::write_first_members(const std::vector<Server>& servers, bool founds
 /// entry at the same place and term they have the same before it.
 Status Node::impose_members(const Configuration& members, Storage& storage) {
   if (Status undone = undo_pending_recovery(storage); !undone.ok()) return undone;
+  if (Status status = check_demotions(storage.log.configuration(), members); !status.ok()) return status;
   const Position last = storage.log.last();
   note(Level::kWarn,
        "recovering with the entries up to " + std::to_string(last.index) + ", as one of " +

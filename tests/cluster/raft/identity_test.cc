@@ -121,6 +121,10 @@ TEST_CASE("Survivors that wait for a lost server go on with a shorter list", "[r
       REQUIRE(world.start(at).ok());
     }
   };
+  world.places[2].recover = std::vector(members.begin(), members.begin() + 3);
+  world.places[2].recover.back().suffrage = Server::kNonVoter;
+  CHECK_THAT(world.start(2).message(), Catch::Contains("only copy of committed entries"));
+  world.stop(2);
   recover_with(3);
   world.simulation.run_for(60s);
   CHECK_THAT(std::string(world.places[0].node->obstacle()), Catch::Contains("peers.json without it"));
