@@ -55,7 +55,8 @@ class Connections::Sending final : public Ticket {
       pool_.env_.post(lifetime_.guard([this] { ask_on_kept(); }));
       return;
     }
-    dial_first();
+    // When a whole queue is cancelled, each request begins just before it ends.
+    pool_.env_.post(lifetime_.guard([this] { dial_first(); }));
   }
 
   void interrupt(const Status& why, bool may_ask_again) { end({why, sent_, may_ask_again}); }

@@ -61,6 +61,7 @@ struct OddWorld {
   Result<model::Outcome> set(model::Verb verb = model::Verb::kSet) {
     return wait_for(backend->apply(model::KvOperation{verb, "k", "v", 0, 0}, {}));
   }
+  std::size_t connections() const { return sessions.size(); }
   /// How often a path was asked for.
   std::size_t count(const std::string& path) const {
     std::size_t found = 0;
@@ -116,6 +117,22 @@ struct OddWorld {
 
 constexpr const char* kEntry =
     R"([{"LockIndex":0,"Key":"k","Flags":0,"Value":"dg==","CreateIndex":5,"ModifyIndex":7}])";
+
+TEST_CASE("queued requests that are given up open no connections") {
+  OddWorld it;
+  it.answer = [](const std::string&) { return Script{}; };
+  std::stop_source stop;
+  for (int i = 0; i < 200; ++i) {
+    it.backend->apply(model::KvOperation{model::Verb::kSet, "k", "v", 0, 0}, {.stop = stop.get_token()})
+        .then([](const auto&) {});
+  }
+  it.world.run_for(100ms);
+  const std::size_t before = it.connections();
+  SECTION("by a stop") { stop.request_stop(); }
+  SECTION("by a shutdown") { it.backend.reset(); }
+  it.world.run_for(100ms);
+  CHECK(it.connections() == before);
+}
 
 TEST_CASE("answers that make no sense are failures") {
   OddWorld it;
