@@ -39,6 +39,15 @@ Status check_only_limits(const Call& call, const Call& scope) {
 
 void count_writes(const AgentCore& core, int change) noexcept { core.writes_ += change; }
 
+bool defers_completions(const AgentCore& core) {
+  return core.in_process_ && core.on_loop() && core.defers_completions_;
+}
+
+void defer_completion(const AgentCore& core, UniqueFunction<void()> completion) {
+  const std::lock_guard lock(core.mutex_);
+  core.queue_callback(std::move(completion));
+}
+
 void report_thrown(const AgentCore* core) noexcept {
   if (core == nullptr || !core->on_loop()) return;
   LogSink& log = core->parts().env->log();
@@ -87,6 +96,12 @@ Views* AgentCore::cluster_views() {
 
 /// A task's turn may come after the stop's, because the loop does not order posts of different threads.
 void AgentCore::run_queued() {
+  if (std::exchange(defers_completions_, false)) {
+    std::unique_lock lock(mutex_);
+    std::size_t queued = callbacks_.size();
+    lock.unlock();
+    while (queued-- > 0) run_next_callback();
+  }
   constexpr int kRounds = 4;  // a callback may queue further calls without end
   for (int round = 0; round < kRounds; ++round) {
     std::unique_lock lock(mutex_);
@@ -164,23 +179,28 @@ void AgentCore::call_back(std::function<void()> callback) {
   {
     const std::lock_guard lock(mutex_);
     if (env_ != nullptr && !has_own_thread_) return env_->post(std::move(guarded));
-    if (env_ != nullptr) {
-      callbacks_.emplace_back(std::move(guarded));
-      return env_->post([core = shared_from_this()] { core->run_next_callback(); });
-    }
+    if (env_ != nullptr) return queue_callback(std::move(guarded));
   }
   guarded();
 }
 
-bool AgentCore::run_next_callback() {
+/// REQUIRES: the mutex is held, and there is a loop.
+void AgentCore::queue_callback(UniqueFunction<void()> callback) const {
+  callbacks_.push_back(std::move(callback));
+  env_->post([core = shared_from_this()] {
+    core->in_callback_ = true;
+    core->run_next_callback();
+    core->in_callback_ = false;
+  });
+}
+
+bool AgentCore::run_next_callback() const {
   std::unique_lock lock(mutex_);
   if (callbacks_.empty()) return false;
-  const std::function<void()> callback = std::move(callbacks_.front());
+  UniqueFunction<void()> callback = std::move(callbacks_.front());
   callbacks_.pop_front();
   lock.unlock();
-  in_callback_ = true;
   callback();
-  in_callback_ = false;
   return true;
 }
 

@@ -70,6 +70,11 @@ void report_thrown(const AgentCore* core) noexcept;
 /// Changes the number of the agent's writes that have begun and not completed.
 void count_writes(const AgentCore& core, int change) noexcept;
 
+/// See AgentCore::defer_completions().
+bool defers_completions(const AgentCore& core);
+/// REQUIRES: defers_completions(core).
+void defer_completion(const AgentCore& core, UniqueFunction<void()> completion);
+
 /// The right and the duty to answer one call: its callback runs exactly once, on the executor of who called.
 /// Dropping it unanswered says that the agent has stopped. Threads: the loop's, but for that.
 template <class T>
@@ -105,6 +110,7 @@ class Completion {
   static void run(Completion completion, env::Env& env, const Call& call, CallKind kind,
                   std::stop_source&& stop, Work work) {
     const std::shared_ptr<State> state = completion.state_;
+    state->begun = true;
     state->write = kind != CallKind::kRead;
     state->counted = kind == CallKind::kWrite;
     if (state->counted) count_writes(*state->core, 1);
@@ -145,6 +151,15 @@ class Completion {
     });
   }
 
+  static void invoke(const AgentCore* core, Callback& callback, Result<T> result) {
+    if (base::loop_is_exiting() && !callback.allows_any_thread()) return;
+    try {
+      callback(std::move(result));
+    } catch (...) {
+      report_thrown(core);
+    }
+  }
+
   struct State {
     State(std::shared_ptr<Executor> executor, std::shared_ptr<const AgentCore> agent, Callback callback)
         : host(std::move(executor)), core(std::move(agent)), done(std::move(callback)) {}
@@ -157,15 +172,13 @@ class Completion {
       timer.reset();
       forward.reset();
       stop.reset();
-      if (base::loop_is_exiting() && !callback.allows_any_thread()) return;
-      if (!host || callback.allows_any_thread()) {
-        try {
-          callback(std::move(result));
-        } catch (...) {
-          report_thrown(core.get());
-        }
-        return;
+      if (begun && defers_completions(*core)) {
+        return defer_completion(
+            *core, [agent = core.get(), callback = std::move(callback),
+                    result = std::move(result)]() mutable { invoke(agent, callback, std::move(result)); });
       }
+      if (!host || callback.allows_any_thread() || base::loop_is_exiting())
+        return invoke(core.get(), callback, std::move(result));
       struct Held {
         Callback callback;
         Result<T> result;
@@ -190,7 +203,7 @@ class Completion {
     Callback done;
     UniqueFunction<void()> given_up;
     std::unique_ptr<env::Timer> timer;
-    bool write = false, counted = false;
+    bool begun = false, write = false, counted = false;
     std::stop_source source{std::nostopstate};
     std::optional<std::stop_callback<GiveUp>> stop;
     std::optional<std::stop_callback<Forward>> forward;
@@ -237,9 +250,9 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   void post_after(Duration delay, UniqueFunction<void()> task) {
     delayed_->run_after(delay, std::move(task));
   }
-  /// Completions get a turn of their own too, instead of running inside the state machine. REQUIRES: there
-  /// are no handles yet.
-  void defer_completions() { completions_ = executor_; }
+  /// Until detach(), completions get a turn of their own too, instead of running inside the state machine.
+  /// Threads: the loop's.
+  void defer_completions() { defers_completions_ = host_ == nullptr; }
   /// Whether the loop is running a callback in a turn of its own. Threads: the loop's.
   bool in_callback() const noexcept { return in_callback_; }
   bool on_loop() const;
@@ -282,7 +295,7 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
       if (call.stop.stop_requested() || stop.stop_requested())
         return done(Status(Code::kCancelled, "the call was cancelled"));
       core->begin<T>(call, kind, std::move(stop), std::move(work),
-                     Completion<T>(core->forked() ? core->host_ : core->completions_, core, std::move(done)));
+                     Completion<T>(core->host_, core, std::move(done)));
     };
     return Async<T>::stoppable(std::move(begin), stop, executor_);
   }
@@ -297,7 +310,8 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   bool enqueue(Task task);
   void run_next();
   void run_queued();
-  bool run_next_callback();
+  void queue_callback(UniqueFunction<void()> callback) const;
+  bool run_next_callback() const;
 
   template <class T, class Work>
   void begin(const Call& call, CallKind kind, std::stop_source stop, Work work, Completion<T> completion) {
@@ -312,21 +326,23 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   }
 
   friend void count_writes(const AgentCore& core, int change) noexcept;
+  friend bool defers_completions(const AgentCore& core);
+  friend void defer_completion(const AgentCore& core, UniqueFunction<void()> completion);
 
   const base::ForkMark process_;
   mutable std::atomic<int> writes_ = 0;
   const std::shared_ptr<Executor> host_;
   std::shared_ptr<Executor> executor_;
-  std::shared_ptr<Executor> completions_ = host_;
-  bool in_callback_ = false;
-  bool in_process_ = true;                       // as attach() has said, before there were handles
-  DirectBackend* direct_ = nullptr;              // likewise
-  bool has_own_thread_ = false;                  // likewise
-  bool is_attached_ = false;                     // the loop's
-  mutable std::mutex mutex_;                     ///< guards the next three
-  env::Env* env_ = nullptr;                      ///< null: there is no loop (any more)
-  std::deque<Task> tasks_;                       ///< the loop has a turn for each
-  std::deque<std::function<void()>> callbacks_;  ///< likewise
+  bool defers_completions_ = false;
+  mutable bool in_callback_ = false;
+  bool in_process_ = true;                                // as attach() has said, before there were handles
+  DirectBackend* direct_ = nullptr;                       // likewise
+  bool has_own_thread_ = false;                           // likewise
+  bool is_attached_ = false;                              // the loop's
+  mutable std::mutex mutex_;                              ///< guards the next three
+  env::Env* env_ = nullptr;                               ///< null: there is no loop (any more)
+  std::deque<Task> tasks_;                                ///< the loop has a turn for each
+  mutable std::deque<UniqueFunction<void()>> callbacks_;  ///< likewise
   Parts parts_;
   std::unique_ptr<FunctionChecks> function_checks_;  // made when there is one
   std::unique_ptr<Views> cluster_views_;             // likewise

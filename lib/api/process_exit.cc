@@ -106,9 +106,9 @@ struct ExitOnLoop {
 void add_exit_handling(std::shared_ptr<AgentCore> core, node::StackThread& thread) {
   [[maybe_unused]] static const int registered = std::atexit(flush_live_agents);
   tls::call_before_cleanup(stop_live_agents);
-  if (core->in_process()) core->defer_completions();
   (void)core->post([agent = std::weak_ptr(core), &thread] {
     thread_local const ExitOnLoop guard{agent, thread};
+    if (const auto running = agent.lock(); running->in_process()) running->defer_completions();
   });
   const auto entry = std::make_shared<LiveAgents::Entry>();
   entry->core = std::move(core);

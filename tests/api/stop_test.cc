@@ -263,5 +263,33 @@ TEST_CASE("a fatal error on the loop does not drop pending callbacks", "[stop]")
   CHECK(called.get_future().wait_for(20s) == std::future_status::ready);
 }
 
+TEST_CASE("get() does not overtake the callbacks of earlier calls", "[stop]") {
+  std::atomic<int> called = 0;
+  const auto agent = started();
+  for (int round = 1; round <= 20; ++round) {
+    for (int i = 0; i < 10; ++i) {
+      agent->kv().put("k", "v").then([&](const Result<Index>&) {
+        std::this_thread::sleep_for(100us);
+        ++called;
+      });
+    }
+    REQUIRE(agent->kv().put("k", "v").get().ok());
+    REQUIRE(called == 10 * round);
+  }
+}
+
+TEST_CASE("a write that follows a queued read is applied before the agent stops", "[stop]") {
+  for (int round = 0; round < 8; ++round) {
+    Status written(Code::kInternal, "not called");
+    auto agent = started();
+    KVStore kv = agent->kv();
+    kv.get("k").then([&](const auto&) {
+      kv.put("k", "v").then([&](const Result<Index>& result) { written = result.status(); });
+    });
+    agent.reset();
+    CHECK(written.to_string() == Status().to_string());
+  }
+}
+
 }  // namespace
 }  // namespace discovery

@@ -70,8 +70,11 @@ void StackThread::join() {
 }
 
 void StackThread::stop_nested() {
-  const auto deadline = std::chrono::steady_clock::now() + kBusyGrace + kStopGrace;
-  env_->post([this] { stop(); });
+  auto deadline = std::chrono::steady_clock::time_point::max();
+  env_->post([&] {
+    stop();
+    deadline = std::chrono::steady_clock::now() + kBusyGrace + kStopGrace;
+  });
   env_->run_nested([&] { return has_shut_down_ || std::chrono::steady_clock::now() >= deadline; });
   busy_timer_.reset();
   stack_.reset();
