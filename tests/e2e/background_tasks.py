@@ -319,16 +319,38 @@ def check_exposure():
     expect("no task fails", {each["Check"] for each in server.findings()}, {"setting"})
 
 
+def check_cached_tokens():
+    server = Node(acl=ACL)
+    client = client_of(server, acl={**ACL, "token_ttl": "1h", "down_policy": "deny"})
+    client.write("agent/service/register", {"Name": "web"})
+
+    def cached_token():
+        token = server.write("acl/token", {"Policies": [{"Name": "global-management"}]})
+        client.write("agent/checks", method="GET", token=token["SecretID"])
+        return f"acl/token/{token['AccessorID']}", token["SecretID"]
+
+    for path in "agent/maintenance", "agent/service/maintenance/web":
+        for method, body in ("DELETE", None), ("PUT", {"Policies": []}):
+            record, secret = cached_token()
+            server.write(record, body, method)
+            expect(f"{path} after a {method} of the token", client.ask("PUT", f"{path}?enable=true", token=secret).status, 403)
+    _, secret = cached_token()
+    server.process.kill()
+    client.write("agent/maintenance?enable=true", token=secret)
+    expect("the cache decides in an outage", list(client.ask("GET", "agent/checks").value), ["_node_maintenance"])
+
+
 def scenario():
     Run.scenario = "tasks"
     process.run(DAEMON, "tls", "ca", "create")
     rows = pathlib.Path(ROOT, "lib/agent/diagnosis/symptoms.cc").read_text().split("\n    {")
     names = {row.split('"')[3] for row in rows if "TaskRule{" in row}
     expect("the table is understood", names > UNIT_TESTED)
-    with concurrent.futures.ThreadPoolExecutor(len(names) + 2) as pool:
+    with concurrent.futures.ThreadPoolExecutor(len(names) + 4) as pool:
         cases = {name: pool.submit(check_task, name) for name in sys.argv[1:] or sorted(names - UNIT_TESTED)}
         cases["a damaged CA key"] = pool.submit(check_damaged_ca_key)
         cases["exposure"] = pool.submit(check_exposure)
+        cases["maintenance with a cached token"] = pool.submit(check_cached_tokens)
         for name, case in cases.items():
             with step(name):
                 case.result()

@@ -57,16 +57,34 @@ const Identity& unrestricted() {
 
 /// Calls `next` with who asks, which returns an Async<T>, or a Status that it does not come to.
 template <class T, class Next>
-Async<T> as_caller(const Callers& callers, const Call& call, Next next) {
+Async<T> as_caller(const Callers& callers, const Call& call, Next next,
+                   Consistency consistency = Consistency::kDefault) {
   constexpr bool kWrites = std::is_same_v<T, Unit> || std::is_same_v<T, model::UserEvent>;
   if (!callers.enforced(kWrites)) return next(unrestricted());
   model::Read read;
   read.call.token = call.token;
+  read.consistency = consistency;
   return base::and_then_at_once<T>(callers.backend.query(model::GetIdentity{}, std::move(read)),
                                    [next = std::move(next)](const model::Answer& answer) mutable -> Async<T> {
                                      const acl::IdentityPtr who = model::identity_in(answer);
                                      return next(who ? *who : unrestricted());
                                    });
+}
+
+/// For a change that may reach the catalog with another token than the caller's, so that the servers would
+/// not notice a revocation. Only a caller whom the token cache permits causes a lookup.
+Async<Unit> as_verified_caller(const Callers& callers, const Call& call,
+                               const std::function<Status(const Identity&)>& permit,
+                               const std::function<Async<Unit>()>& change) {
+  const auto if_permitted = [&permit](std::function<Async<Unit>()> next) {
+    return [permit, next = std::move(next)](const Identity& who) {
+      const Status status = permit(who);
+      return status.ok() ? next() : Async<Unit>(status);
+    };
+  };
+  return as_caller<Unit>(callers, call, if_permitted([&callers, call, last = if_permitted(change)] {
+                           return as_caller<Unit>(callers, call, last, Consistency::kConsistent);
+                         }));
 }
 
 }  // namespace
@@ -216,18 +234,17 @@ Async<std::vector<model::CheckPtr>> GuardedAgent::checks(std::string filter, Cal
 
 Async<Unit> GuardedAgent::set_service_maintenance(std::string id, bool enable, std::string reason,
                                                   Call call) {
-  return as_caller<Unit>(
-      callers_, call, [this, id, enable, reason, call](const Identity& who) -> Async<Unit> {
-        const Status status = may_use_service(who, Access::kWrite, id, unknown_service);
-        return status.ok() ? agent_.set_service_maintenance(id, enable, reason, call) : Async<Unit>(status);
-      });
+  return as_verified_caller(
+      callers_, call,
+      [this, id](const Identity& who) { return may_use_service(who, Access::kWrite, id, unknown_service); },
+      [this, id, enable, reason, call] { return agent_.set_service_maintenance(id, enable, reason, call); });
 }
 
 Async<Unit> GuardedAgent::set_node_maintenance(bool enable, std::string reason, Call call) {
-  return as_caller<Unit>(callers_, call, [this, enable, reason, call](const Identity& who) -> Async<Unit> {
-    const Status status = who.require(Resource::kNode, Access::kWrite, node_);
-    return status.ok() ? agent_.set_node_maintenance(enable, reason, call) : Async<Unit>(status);
-  });
+  return as_verified_caller(
+      callers_, call,
+      [this](const Identity& who) { return who.require(Resource::kNode, Access::kWrite, node_); },
+      [this, enable, reason, call] { return agent_.set_node_maintenance(enable, reason, call); });
 }
 
 Async<model::CheckHistory> GuardedAgent::check_history(std::string id, Call call) {

@@ -309,9 +309,10 @@ Async<Unit> NodeAgent::set_service_maintenance(std::string id, bool enable, std:
   });
 }
 
-Async<Unit> NodeAgent::set_node_maintenance(bool enable, std::string reason, Call) {
-  return change(
-      [this, enable, reason = std::move(reason)] { return switch_maintenance({}, enable, reason); });
+Async<Unit> NodeAgent::set_node_maintenance(bool enable, std::string reason, Call call) {
+  return change([this, enable, reason = std::move(reason), token = std::move(call.token)] {
+    return switch_maintenance({}, enable, reason, token);
+  });
 }
 
 Async<model::CheckHistory> NodeAgent::check_history(std::string id, Call) {

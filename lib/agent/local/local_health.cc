@@ -140,8 +140,14 @@ Result<SyncUnit*> LocalState::set_maintenance(std::string_view service_id, bool 
     return unknown_service(service_id);
   }
   const std::string id = maintenance_id(service_id);
+  if (const auto there = checks_.find(id); there != checks_.end() && there->second.record) {
+    // The token that started it may have been deleted since.
+    OwnCheck& check = there->second;
+    if (enable && (token.empty() || check.token == token)) return nullptr;
+    if (!token.empty()) check.token = token;
+    reason = check.record->notes;
+  }
   if (!enable) return deregister_check(id);
-  if (const auto there = checks_.find(id); there != checks_.end() && there->second.record) return nullptr;
   SyncUnit& unit = this->unit(service_id);
   CheckSpec spec;
   spec.id = id;

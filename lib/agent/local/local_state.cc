@@ -421,8 +421,8 @@ void LocalState::add_check(SyncUnit& unit, const CheckSpec& spec, Shape shape, D
   if (!known) {
     check.has_result = shape == Shape::kMaintenance;
     // Checks from the data directory are added before the node is in sync.
-    check.is_unproven = node_in_sync_ && spec.origin != model::Origin::kConfig &&
-                        (shape != Shape::kMaintenance || unit.id.empty());
+    check.is_unproven =
+        node_in_sync_ && spec.origin != model::Origin::kConfig && shape != Shape::kMaintenance;
     if (options_.before_restart != nullptr &&
         std::ranges::binary_search(options_.before_restart->refused_checks, id))
       check.is_unproven = check.denied = spec.origin != model::Origin::kConfig;

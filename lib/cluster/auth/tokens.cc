@@ -117,6 +117,32 @@ Async<acl::IdentityPtr> Tokens::identify(const std::string& secret) {
   return identity;
 }
 
+Async<acl::IdentityPtr> Tokens::verify(const std::string& secret) {
+  const Known* const known = find(secret);
+  if (known == nullptr || env_.clock().monotonic() >= known->until) return identify(secret);
+  return Async<acl::IdentityPtr>::pending([this, secret](Async<acl::IdentityPtr>::Callback done) {
+    constexpr Duration kTimeout = std::chrono::seconds(1);
+    fetch(secret, kTimeout)
+        .then([this, secret, done = std::move(done)](const Result<model::Answer>& records) mutable {
+          const bool is_final = records.ok() || records.status().code() == Code::kCancelled ||
+                                base::reason_of(records.status()) == base::Reason::kAclNotFound;
+          const Known* const cached = is_final ? nullptr : find(secret);
+          if (cached != nullptr) return done(identities_.asking(cached->identity));
+          done(take(secret, records));
+        });
+  });
+}
+
+Async<model::Answer> Tokens::fetch(const std::string& secret, Duration timeout) {
+  const model::GetAclRecord query{.kind = model::AclKind::kToken,
+                                  .secret = secret.empty() ? std::string(model::kAnonymousSecret) : secret,
+                                  .expanded = true};
+  model::Read read;
+  read.call.token = secret;
+  read.call.timeout = timeout;
+  return keepers_.query(query, read);
+}
+
 /// Callers share a lookup that is under way, unless nothing may be cached.
 void Tokens::look_up(const std::string& secret, Async<acl::IdentityPtr>::Callback done) {
   if (options_.ttl > Duration::zero()) {
@@ -128,13 +154,7 @@ void Tokens::look_up(const std::string& secret, Async<acl::IdentityPtr>::Callbac
       for (auto& waiter : all.mapped()) waiter(who);
     };
   }
-  const model::GetAclRecord query{.kind = model::AclKind::kToken,
-                                  .secret = secret.empty() ? std::string(model::kAnonymousSecret) : secret,
-                                  .expanded = true};
-  model::Read read;
-  read.call.token = secret;
-  read.call.timeout = options_.patience;
-  keepers_.query(query, read)
+  fetch(secret, options_.patience)
       .then([this, secret, done = std::move(done)](const Result<model::Answer>& records) mutable {
         done(take(secret, records));
       });

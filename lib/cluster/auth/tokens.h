@@ -84,6 +84,8 @@ class Tokens {
 
   /// Null if everybody may do everything. kUnauthenticated, kPermissionDenied; see also while_down().
   Async<acl::IdentityPtr> identify(const std::string& secret);
+  /// The same, but a cached token is looked up again. Without a prompt answer, the cache decides.
+  Async<acl::IdentityPtr> verify(const std::string& secret);
 
   /// The identity that `acl.down_policy` gives a token that is not cached. If the policy denies, the result
   /// is kUnavailable with the `cause`, so that an outage is not mistaken for a missing permission.
@@ -119,6 +121,7 @@ class Tokens {
     std::unique_ptr<Lease> lease{};
   };
 
+  Async<model::Answer> fetch(const std::string& secret, Duration timeout);
   void look_up(const std::string& secret, Async<acl::IdentityPtr>::Callback done);
   Result<acl::IdentityPtr> take(const std::string& secret, const Result<model::Answer>& records);
   acl::IdentityPtr renew(Known& known, acl::Identity identity);

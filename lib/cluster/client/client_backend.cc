@@ -113,8 +113,11 @@ Async<model::Answer> ClientBackend::query(model::Query query, model::Read read) 
       read.accept_last_known && read.min_index == 0 && read.consistency != Consistency::kConsistent;
   if (!identifies && !may_recall && !needs_defaults(query))
     return servers_->rpc().query(std::move(query), std::move(read));
-  if (identifies && env_.on_loop())
-    return base::and_then_at_once<model::Answer>(identify(read.call.token), &auth::as_answer);
+  if (identifies && env_.on_loop()) {
+    const bool verifies = read.consistency == Consistency::kConsistent && defaults_.current();
+    return base::and_then_at_once<model::Answer>(
+        verifies ? tokens_.verify(read.call.token) : identify(read.call.token), &auth::as_answer);
+  }
   return env::on_loop<model::Answer>(
       env_, lifetime_.token(), {Code::kCancelled, "the agent is stopping"},
       [this, query = std::move(query), read = std::move(read)](auto done) mutable {

@@ -377,9 +377,28 @@ TEST_CASE_METHOD(RevokedToken, "Node maintenance arrives although its token ends
   revoked = "operator";
   const Status denial = std::exchange(refusal, {Code::kUnavailable, "No cluster leader"});
   ok(agent->set_node_maintenance(true, "", {.token = "operator"}));
+  REQUIRE_FALSE(catalog.checks.contains("_node_maintenance"));
   refusal = denial;
   world.run_for(1min);
   CHECK(catalog.checks.contains("_node_maintenance"));
+}
+
+TEST_CASE_METHOD(RevokedToken, "Accepted node maintenance needs only one valid token", "[anti_entropy]") {
+  revoked = GENERATE("operator", "");  // or the agent's
+  ok(agent->set_node_maintenance(true, "", {.token = "operator"}));
+  CHECK(catalog.checks.contains("_node_maintenance"));
+  ok(agent->set_node_maintenance(false, "", {.token = "operator"}));
+  CHECK_FALSE(catalog.checks.contains("_node_maintenance"));
+}
+
+TEST_CASE_METHOD(RevokedToken, "Maintenance takes the token of its latest caller", "[anti_entropy]") {
+  ok(agent->set_node_maintenance(true, "new disk", {.token = "first"}));
+  ok(agent->set_node_maintenance(true, "", {.token = "second"}));
+  CHECK(catalog.check_tokens.at("_node_maintenance") == "second");
+  CHECK(catalog.checks.at("_node_maintenance").notes == "new disk");
+  catalog.tokens.clear();
+  ok(agent->set_node_maintenance(false, "", {.token = "third"}));
+  CHECK(catalog.tokens.at(0) == "third");
 }
 
 TEST_CASE_METHOD(RevokedToken, "A refused token redefines no check until that fails", "[anti_entropy]") {
