@@ -340,6 +340,33 @@ def check_cached_tokens():
     expect("the cache decides in an outage", list(client.ask("GET", "agent/checks").value), ["_node_maintenance"])
 
 
+def check_unreadable_maintenance():
+    server = Node(acl={**ACL, "conceal": True})
+    server.write("acl/policy", {"Name": "nodes", "Rules": 'node_prefix "" { policy = "write" }'})
+    token = server.write("acl/token", {"Policies": [{"Name": "nodes"}]})["SecretID"]
+    client = client_of(server, acl={**ACL, "tokens": {"agent": token}})
+    service = {"Name": "web", "Check": {"TTL": "1h", "Status": "passing"}}
+    central = {"Node": client.name, "CheckID": "_service_maintenance:web", "Name": "m", "ServiceID": "web",
+               "Type": "central-maintenance", "Status": "critical"}
+
+    def checks():
+        return {each["Type"] for each in server.ask("GET", f"health/node/{client.name}").value if each["CheckID"] != "serfHealth"}
+
+    for expected in {"ttl"}, {"ttl", "central-maintenance"}:
+        client.write("agent/service/register", service)
+        client.write("agent/check/pass/service:web")
+        until("the instance", checks, {"ttl"})
+        register_and_revoke(client, service)
+        if central["Type"] in expected:
+            server.write("txn", [{"Check": {"Verb": "set", "Check": central}}])
+        client.write("agent/check/fail/service:web")
+        until("it is withdrawn", checks, set())
+        client.write("agent/service/register", service)
+        until("it returns as it was", checks, expected)
+    client.write("agent/service/maintenance/web?enable=false")
+    until("maintenance ends", checks, {"ttl"})
+
+
 def scenario():
     Run.scenario = "tasks"
     process.run(DAEMON, "tls", "ca", "create")
@@ -351,6 +378,7 @@ def scenario():
         cases["a damaged CA key"] = pool.submit(check_damaged_ca_key)
         cases["exposure"] = pool.submit(check_exposure)
         cases["maintenance with a cached token"] = pool.submit(check_cached_tokens)
+        cases["maintenance that the agent may not read"] = pool.submit(check_unreadable_maintenance)
         for name, case in cases.items():
             with step(name):
                 case.result()

@@ -64,6 +64,19 @@ void append_operations(model::RegisterCommand command, model::TxnOperations& ope
     operations.emplace_back(model::CheckOperation{"set", std::move(check)});
 }
 
+/// A transaction that changes nothing, and is rolled back if the check's ID is taken. It needs node:write,
+/// while reading the check needs service:read.
+model::TxnCommand require_absent(const model::HealthCheck& check) {
+  model::HealthCheck placeholder;
+  placeholder.node = check.node;
+  placeholder.check_id = placeholder.name = check.check_id;
+  placeholder.status = model::kPassing;
+  model::TxnCommand command;
+  for (const char* verb : {"cas", "delete"})
+    command.operations.emplace_back(model::CheckOperation{verb, placeholder});
+  return command;
+}
+
 /// Tells how a push ended, in the words of Consul's log.
 void log_push(LogSink& log, Level level, const SyncUnit& unit, const Push& push, const Status& status) {
   if (!log.wants(level)) return;
@@ -190,11 +203,27 @@ void AntiEntropy::start_push(SyncUnit& unit, Push&& push) {
   unit.pushing_whole = push.whole;
   const std::uint64_t number = begin_push();
   if (!push.withdrawal) return send_push(unit, std::move(push), number);
+  save_central_maintenance(unit, [this, &unit, number, push = std::move(push)](const Status& status) mutable {
+    if (!is_transient(status)) return send_push(unit, std::move(push), number);
+    settle(unit, push, status);
+    end_push(number);
+  });
+}
+
+void AntiEntropy::save_central_maintenance(SyncUnit& unit, UniqueFunction<void(const Status&)> done) {
   await(own_.query(model::ListNodeChecks{node_name_}),
-        [this, &unit, number, push = std::move(push)](const Result<model::Answer>& answer) mutable {
-          if (const auto* checks = answer.ok() ? std::get_if<model::Checks>(&answer->value()) : nullptr)
-            state_.keep_central_maintenance(unit, *checks);
-          send_push(unit, std::move(push), number);
+        [this, &unit, done = std::move(done)](const Result<model::Answer>& answer) mutable {
+          if (is_transient(answer.status())) return done(answer.status());
+          const auto* checks = answer.ok() ? std::get_if<model::Checks>(&answer->value()) : nullptr;
+          if (checks != nullptr && state_.keep_central_maintenance(unit, *checks)) return done({});
+          const model::CheckPtr check = state_.unread_central_maintenance(unit);
+          await(own_.apply(require_absent(*check)),
+                [this, &unit, check, done = std::move(done)](const Result<model::Outcome>& outcome) mutable {
+                  const Status status = transaction_status(outcome);
+                  if (outcome.ok() && !outcome->result && !is_denied(status))
+                    state_.keep_central_maintenance(unit, {check});
+                  done(status);
+                });
         });
 }
 

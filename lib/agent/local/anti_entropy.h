@@ -100,6 +100,8 @@ class AntiEntropy {
   Status first_refusal() const;
   void start_pushes();
   void start_push(SyncUnit& unit, Push&& push);
+  /// Has the state keep the service's central maintenance, if any, which a withdrawal would erase.
+  void save_central_maintenance(SyncUnit& unit, UniqueFunction<void(const Status&)> done);
   void send_push(SyncUnit& unit, Push push, std::uint64_t number);
   /// Tries the other of the two tokens, the agent's and the registration's, after `first`.
   void repeat_push(SyncUnit& unit, Push push, bool as_agent, std::uint64_t number, Status first);

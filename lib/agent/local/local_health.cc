@@ -24,11 +24,6 @@ std::string default_reason(std::string_view what) {
          ", but no reason was provided. This is a default message.";
 }
 
-std::string maintenance_id(std::string_view service_id) {
-  return service_id.empty() ? std::string(kNodeMaintenance)
-                            : std::string(kServiceMaintenance) + std::string(service_id);
-}
-
 /// The order of states, from best to worst.
 int badness(const model::HealthCheck& check) {
   if (check.check_id == kNodeMaintenance || std::string_view(check.check_id).starts_with(kServiceMaintenance))
@@ -38,6 +33,11 @@ int badness(const model::HealthCheck& check) {
 }
 
 }  // namespace
+
+std::string maintenance_id(std::string_view service_id) {
+  return service_id.empty() ? std::string(kNodeMaintenance)
+                            : std::string(kServiceMaintenance) + std::string(service_id);
+}
 
 SyncUnit* LocalState::report(std::string_view id, std::optional<health::Health> health,
                              std::string_view output, const model::Evidence& evidence, Duration now) {

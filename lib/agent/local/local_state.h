@@ -45,6 +45,9 @@ Status unknown_check(std::string_view id);
 /// The ID that one of the checks of a service has, or is given.
 std::string check_id_of(const model::ServiceSpec& spec, std::size_t place);
 
+/// The ID of the maintenance check of a service, or (empty ID) of the node.
+std::string maintenance_id(std::string_view service_id);
+
 /// One of the agent's checks.
 struct OwnCheck {
   model::CheckPtr record;  ///< null: gone here, but perhaps not from the catalog
@@ -251,8 +254,11 @@ class LocalState {
   void push_done(SyncUnit& unit, const Push& push, bool accepted);
   /// After push_done(): the catalog has applied it.
   void push_applied(SyncUnit& unit, const Push& push);
-  /// Before a withdrawal: keeps what only the catalog has of the service, of the node's checks.
-  void keep_central_maintenance(SyncUnit& unit, const model::Checks& remote);
+  /// Before a withdrawal: keeps what only the catalog has of the service, of the node's checks. Returns
+  /// whether they include any of the service's, which shows that the agent may read those.
+  bool keep_central_maintenance(SyncUnit& unit, const model::Checks& remote);
+  /// Stands in for a check of central maintenance that the agent may not read.
+  model::CheckPtr unread_central_maintenance(const SyncUnit& unit) const;
   /// After push_done(): the token of `push` may not make its change. Returns whether another push should
   /// follow at once.
   bool push_denied(SyncUnit& unit, const Push& push);

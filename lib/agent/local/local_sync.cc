@@ -15,6 +15,8 @@ using Withdrawal = SyncUnit::Withdrawal;
 
 namespace {
 
+constexpr std::string_view kCentralMaintenance = "central-maintenance";
+
 /// Whether the catalog's node says what the agent says of itself.
 bool same_node(const model::Node& remote, const AgentIdentity& identity) {
   return remote.id == identity.self.node_id && remote.address == identity.address &&
@@ -37,7 +39,7 @@ bool same_service(const model::ServiceInstance& local, const model::ServiceInsta
 
 /// Maintenance that an operator started in the catalog instead of on this agent (ui/src/maintenance.tsx).
 bool is_central_maintenance(const HealthCheck& check) {
-  return check.type == "central-maintenance" && check.is_maintenance();
+  return check.type == kCentralMaintenance && check.is_maintenance();
 }
 
 /// `remote` is equal but perhaps for the output.
@@ -181,10 +183,27 @@ void LocalState::set_central_maintenance(SyncUnit& unit, const model::CheckPtr& 
   if (std::exchange(unit.central_maintenance, check) != check) options_.status_changed();
 }
 
-void LocalState::keep_central_maintenance(SyncUnit& unit, const model::Checks& remote) {
+bool LocalState::keep_central_maintenance(SyncUnit& unit, const model::Checks& remote) {
+  bool is_readable = false;
   for (const model::CheckPtr& check : remote) {
-    if (check->service_id == unit.id && is_central_maintenance(*check)) set_central_maintenance(unit, check);
+    if (check->service_id != unit.id) continue;
+    is_readable = true;
+    if (is_central_maintenance(*check)) set_central_maintenance(unit, check);
   }
+  return is_readable;
+}
+
+model::CheckPtr LocalState::unread_central_maintenance(const SyncUnit& unit) const {
+  HealthCheck check;
+  check.node = identity_.self.node_name;
+  check.check_id = maintenance_id(unit.id);
+  check.name = "Service Maintenance Mode";
+  check.status = model::kCritical;
+  check.notes = "Restored by the agent, whose token may not read the original reason.";
+  check.service_id = unit.id;
+  if (unit.service) check.service_name = unit.service->name;
+  check.type = kCentralMaintenance;
+  return std::make_shared<const HealthCheck>(std::move(check));
 }
 
 std::optional<Push> LocalState::next_push(SyncUnit& unit) {

@@ -434,7 +434,12 @@ TEST_CASE_METHOD(RevokedToken, "Maintenance mode outlives the service's token", 
     model::HealthCheck& central = catalog.checks[id] = catalog.checks.at("service:web");
     central.check_id = id;
     central.type = "central-maintenance";
+    const bool read_fails = GENERATE(false, true);
+    catalog.fate = [this, usual = catalog.fate, fails = read_fails, before = catalog.queries]() mutable {
+      return catalog.queries > before && std::exchange(fails, false) ? kNoLeader : usual();
+    };
     report("service:web", "critical");
+    if (read_fails) world.run_for(30s);
     check_stays_out();
     spec.token = "replacement";
     ok(agent->register_service(spec, {}));
