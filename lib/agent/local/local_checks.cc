@@ -48,7 +48,7 @@ void NodeAgent::on_check_added(const model::CheckSpec& spec, std::size_t max_out
   if (proxies_ != nullptr) proxies_->on_check_added(spec);
   if (const auto saved = before_restart_.check_statuses.find(spec.id);
       saved != before_restart_.check_statuses.end()) {
-    if (saved->second.expires != 0) with_initial_status_.insert(spec.id);
+    if (saved->second.expires.seconds != 0) with_initial_status_.insert(spec.id);
   } else if (store_ && (!spec.status.empty() || with_initial_status_.contains(spec.id))) {
     if (spec.ttl > Duration::zero()) with_initial_status_.insert(spec.id);
     note_restart_change();

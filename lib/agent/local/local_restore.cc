@@ -52,7 +52,7 @@ void NodeAgent::keep_state(const std::string& id, bool changed, Async<Unit>::Cal
   using WallDuration = std::chrono::system_clock::duration;
   constexpr Duration kLongest = std::chrono::years(1);
   const auto deadline =
-      now + std::chrono::duration_cast<WallDuration>(std::min(check.deadline - this->now(), kLongest));
+      now + std::chrono::duration_cast<WallDuration>(std::min(state_.ttl_left(id, this->now()), kLongest));
   const auto slack = std::chrono::duration_cast<WallDuration>(std::min(check.ttl, kLongest) / 20);
   if (!changed && until >= deadline && until <= deadline + 2 * slack) return done(Unit{});
   until = deadline + slack;
@@ -74,15 +74,12 @@ std::optional<LocalState::LastWord> NodeAgent::recall(const std::string& id) {
   auto kept = kept_states_.extract(id);
   if (kept.empty()) {
     const auto initial = before_restart_.check_statuses.find(id);
-    if (initial == before_restart_.check_statuses.end() || initial->second.expires == 0 ||
+    if (initial == before_restart_.check_statuses.end() || initial->second.expires.seconds == 0 ||
         (initial->second.status != model::kPassing && initial->second.status != model::kWarning))
       return std::nullopt;
-    const std::chrono::seconds left =
-        std::chrono::seconds(initial->second.expires) -
-        std::chrono::floor<std::chrono::seconds>(env_.clock().wall().time_since_epoch());
     return LocalState::LastWord{initial->second.status,
                                 {},
-                                std::min<std::chrono::seconds>(left, std::chrono::years(1)),
+                                initial->second.expires.time() - env_.clock().wall(),
                                 Duration(initial->second.ttl)};
   }
   before_restart_.check_statuses.erase(id);  // the report counts, also if it has expired
@@ -120,9 +117,9 @@ Status NodeAgent::load() {
   // Files are applied first, and must not take the port of a service that is yet to be restored.
   for (const StoredService& stored : kept_.services)
     before_restart_.stored_ports[stored.service.id.str()] = stored.service.port;
-  const auto now = std::chrono::ceil<std::chrono::seconds>(env_.clock().wall().time_since_epoch()).count();
   for (auto& [id, saved] : before_restart_.check_statuses) {
-    if (saved.expires != 0 && saved.expires <= now) saved.status = model::kCritical;
+    if (saved.expires.seconds != 0 && saved.expires.time() <= env_.clock().wall())
+      saved.status = model::kCritical;
   }
   for (auto& state : kept_.states) {
     std::string id = state.check_id;
@@ -158,12 +155,12 @@ RestartState NodeAgent::restart_state() const {
     if (!check.record || check.kind == CheckKind::kMaintenance ||
         (check.kind == CheckKind::kTtl && !with_initial_status_.contains(id)))
       continue;
-    const Duration deadline = env_.clock().wall().time_since_epoch() +
-                              std::min<Duration>(check.deadline - now(), std::chrono::years(1));
-    state.check_statuses[id] = {
-        check.record->status.str(), static_cast<std::int64_t>(check.kind),
-        check.kind == CheckKind::kTtl ? std::chrono::floor<std::chrono::seconds>(deadline).count() : 0,
-        check.ttl.count()};
+    const auto deadline =
+        env_.clock().wall() + std::chrono::ceil<std::chrono::system_clock::duration>(
+                                  std::min<Duration>(state_.ttl_left(id, now()), std::chrono::years(1)));
+    state.check_statuses[id] = {check.record->status.str(), static_cast<std::int64_t>(check.kind),
+                                check.kind == CheckKind::kTtl ? StoredTime::from(deadline) : StoredTime(),
+                                check.ttl.count()};
   }
   for (const auto& [id, unit] : state_.units()) {
     if (unit.service && unit.sidecar) state.sidecar_ports.emplace(id, unit.service->port);

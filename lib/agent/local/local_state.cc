@@ -335,8 +335,7 @@ Result<SyncUnit*> LocalState::update_check(std::string_view id, std::string_view
   }
   OwnCheck& check = found->second;
   check.last_report = options_.discard_output ? std::string() : health::cut_output(output, check.max_output);
-  check.deadline = later(now, check.ttl);
-  expiry_.set(found->first, check.deadline);
+  expiry_.set(found->first, later(now, check.ttl));
   const bool failure = status == model::kCritical;
   check.failures = failure ? check.failures + 1 : 0;
   check.successes = failure ? 0 : check.successes + 1;
@@ -469,8 +468,7 @@ void LocalState::add_check(SyncUnit& unit, const CheckSpec& spec, Shape shape, D
   if (check.ttl == Duration::zero()) {
     expiry_.clear(id);
   } else if (!keeps_deadline) {
-    check.deadline = later(now, ttl_left);
-    expiry_.set(id, check.deadline);
+    expiry_.set(id, later(now, ttl_left));
   }
   if (!unchanged) mark_dirty(unit, id, check);
   if (check.kind == model::CheckKind::kAlias && spec.alias_node.empty()) {

@@ -56,7 +56,6 @@ struct OwnCheck {
   model::CheckKind kind = model::CheckKind::kTtl;
   model::Origin origin = model::Origin::kApi;
   Duration ttl{};         ///< 0: it is no TTL check
-  Duration deadline{};    ///< of the TTL
   Duration interval{};    ///< 0: it does not run
   Duration reap_after{};  ///< its service goes when it was critical for so long; 0: never
   base::Text alias_of;    ///< the local service that it mirrors; empty: it does not, or the node
@@ -236,6 +235,8 @@ class LocalState {
   const std::map<std::string, SyncUnit, std::less<>>& units() const noexcept { return units_; }
   const std::map<std::string, OwnCheck, std::less<>>& checks() const noexcept { return checks_; }
 
+  /// Zero for a check without a running TTL.
+  Duration ttl_left(std::string_view id, Duration now) const { return expiry_.at(id).value_or(now) - now; }
   /// When take_due() has something to do next.
   std::optional<Duration> next_deadline() const;
   /// Does one thing that is due: lets a check expire, removes a service that was critical for too long, or

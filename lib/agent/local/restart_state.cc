@@ -12,7 +12,8 @@ template <class Archive, codec::Described<RestartState::Check> R>
 void describe(Archive& archive, R& check) {
   archive.field("Status", check.status);
   archive.field("Kind", check.kind);
-  archive.field("Expires", check.expires, {.omit_empty = true});
+  archive.field("Expires", check.expires.seconds, {.omit_empty = true});
+  archive.field("ExpiresMillis", check.expires.millis, {.omit_empty = true});
   archive.field("TTL", check.ttl, {.omit_empty = true});
 }
 

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "lib/agent/local/stored_definition.h"
 #include "lib/foundation/env/background_task.h"
 #include "lib/foundation/env/env.h"
 #include "lib/model/catalog/records.h"
@@ -18,9 +19,9 @@ namespace discovery::agent {
 struct RestartState {
   struct Check {
     std::string status{};
-    std::int64_t kind = 0;     ///< a model::CheckKind; the status is void for another one
-    std::int64_t expires = 0;  ///< the initial status of a TTL check, in Unix seconds; a report overrides it
-    std::int64_t ttl = 0;      ///< to which `expires` belongs, in nanoseconds
+    std::int64_t kind = 0;  ///< a model::CheckKind; the status is void for another one
+    StoredTime expires{};   ///< the initial status of a TTL check; a report overrides it
+    std::int64_t ttl = 0;   ///< to which `expires` belongs, in nanoseconds
   };
   std::map<std::string, Check> check_statuses{};        ///< by check ID
   std::map<std::string, std::int64_t> sidecar_ports{};  ///< by service ID

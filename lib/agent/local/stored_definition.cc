@@ -57,23 +57,12 @@ void describe(Archive& archive, R& file) {
   archive.field("Source", file.source);
 }
 
-/// A moment in seconds of Unix; what the clock cannot say becomes the last one that it can, or the first.
-std::chrono::system_clock::time_point moment_of(std::int64_t seconds) {
-  using Clock = std::chrono::system_clock;
-  const auto whole = [](Clock::time_point at) {
-    return std::chrono::duration_cast<std::chrono::seconds>(at.time_since_epoch()).count();
-  };
-  const auto in_range =
-      std::clamp<std::int64_t>(seconds, whole(Clock::time_point::min()), whole(Clock::time_point::max()));
-  return Clock::time_point(std::chrono::seconds(in_range));
-}
-
 struct StateFile {
   std::string check_id;
   std::string output;
   std::string status;
-  std::int64_t expires = 0;  // seconds of Unix
-  std::int64_t ttl = 0;      // nanoseconds
+  StoredTime expires;
+  std::int64_t ttl = 0;  // nanoseconds
 };
 
 template <class Archive, codec::Described<StateFile> R>
@@ -81,7 +70,8 @@ void describe(Archive& archive, R& file) {
   archive.field("CheckID", file.check_id);
   archive.field("Output", file.output);
   archive.field("Status", file.status);
-  archive.field("Expires", file.expires);
+  archive.field("Expires", file.expires.seconds);
+  archive.field("ExpiresMillis", file.expires.millis, {.omit_empty = true});
   archive.field("TTL", file.ttl, {.omit_empty = true});
 }
 /// @}
@@ -91,6 +81,21 @@ constexpr codec::JsonReadOptions kRead{.ignore_unknown_fields = true, .allow_tra
 Status incomplete() { return invalid_argument("it has neither an ID nor a name"); }
 
 }  // namespace
+
+StoredTime StoredTime::from(std::chrono::system_clock::time_point time) {
+  const auto exact = std::chrono::ceil<std::chrono::milliseconds>(time.time_since_epoch());
+  const auto whole = std::chrono::floor<std::chrono::seconds>(exact);
+  return {whole.count(), (exact - whole).count()};
+}
+
+std::chrono::system_clock::time_point StoredTime::time() const {
+  using Time = std::chrono::system_clock::time_point;
+  constexpr std::int64_t kMaxSeconds =
+      std::chrono::floor<std::chrono::seconds>(Time::duration::max()).count() - 1;
+  constexpr std::int64_t kMaxMillis = 999;
+  return Time(std::chrono::seconds(std::clamp(seconds, -kMaxSeconds, kMaxSeconds)) +
+              std::chrono::milliseconds(std::clamp<std::int64_t>(millis, 0, kMaxMillis)));
+}
 
 Status parse(std::string_view text, StoredService& stored) {
   ServiceFile file;
@@ -115,7 +120,7 @@ Status parse(std::string_view text, StoredState& stored) {
   StateFile file;
   if (Status status = codec::from_json(text, file, kRead); !status.ok()) return status;
   if (file.check_id.empty()) return incomplete();
-  stored = {std::move(file.check_id), std::move(file.status), std::move(file.output), moment_of(file.expires),
+  stored = {std::move(file.check_id), std::move(file.status), std::move(file.output), file.expires.time(),
             Duration(file.ttl)};
   return {};
 }
@@ -131,9 +136,8 @@ std::string to_json(const StoredCheck& stored) {
 }
 
 std::string to_json(const StoredState& stored) {
-  const auto expires = std::chrono::floor<std::chrono::seconds>(stored.expires.time_since_epoch());
-  return codec::to_json(
-      StateFile{stored.check_id, stored.output, stored.status, expires.count(), stored.ttl.count()});
+  return codec::to_json(StateFile{stored.check_id, stored.output, stored.status,
+                                  StoredTime::from(stored.expires), stored.ttl.count()});
 }
 
 }  // namespace discovery::agent

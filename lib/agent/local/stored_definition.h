@@ -6,6 +6,7 @@
 /// Pure.
 
 #include <chrono>
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -30,6 +31,16 @@ struct StoredCheck {
   model::HealthCheck record;
   std::optional<model::CheckSpec> spec;  ///< nothing for those of maintenance
   std::string token;
+};
+
+/// A time in a file. Consul and earlier releases know only the Unix seconds.
+struct StoredTime {
+  std::int64_t seconds = 0, millis = 0;
+
+  /// Rounds up.
+  static StoredTime from(std::chrono::system_clock::time_point time);
+  /// Clamped to the clock's range.
+  std::chrono::system_clock::time_point time() const;
 };
 
 /// What a TTL check last said.

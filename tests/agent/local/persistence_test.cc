@@ -165,6 +165,21 @@ TEST_CASE("A restart neither extends nor shortens a TTL", "[persistence]") {
   CHECK(m.check("c")->status == "critical");
 }
 
+TEST_CASE("A restart keeps the fraction of a second in a TTL's deadline", "[persistence]") {
+  Machine m;
+  m.world.run_for(GENERATE(100ms, 400ms, 700ms));
+  model::CheckSpec check = ttl_check("c", 4s);
+  check.status = "passing";
+  m.ok(m.agent->register_check(check, {}));
+  if (GENERATE(true, false)) m.ok(m.agent->update_check("c", "passing", "fine", {}));
+  m.world.run_for(1500ms);
+  m.crash();  // takes a second
+  m.world.run_for(1400ms);
+  CHECK(m.check("c")->status == "passing");
+  m.world.run_for(350ms);
+  CHECK(m.check("c")->status == "critical");
+}
+
 TEST_CASE("A restart revives no TTL that has just expired", "[persistence]") {
   Machine m;
   m.ok(m.agent->register_check(ttl_check("c", 1h), {}));
