@@ -151,7 +151,7 @@ void NodeAgent::restore() {
 RestartState NodeAgent::restart_state() const {
   RestartState state;
   for (const auto& [id, check] : state_.checks()) {
-    if (check.record && check.is_unproven && check.denied) state.refused_checks.push_back(id);
+    if (check.record && check.is_refused()) state.refused_checks.push_back(id);
     if (!check.record || check.kind == CheckKind::kMaintenance ||
         (check.kind == CheckKind::kTtl && !with_initial_status_.contains(id)))
       continue;

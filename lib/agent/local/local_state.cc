@@ -417,18 +417,18 @@ void LocalState::add_check(SyncUnit& unit, const CheckSpec& spec, Shape shape, D
   check.kind = shape == Shape::kMaintenance ? model::CheckKind::kMaintenance : spec.kind();
   check.origin = spec.origin;
   check.service_id = record.service_id;
+  const bool by_caller = spec.origin != model::Origin::kConfig;
   if (!known) {
     check.has_result = shape == Shape::kMaintenance;
+    check.standing = added ? OwnCheck::Standing::kPending : OwnCheck::Standing::kRedefined;
+    const bool was_refused = by_caller && options_.before_restart != nullptr &&
+                             std::ranges::binary_search(options_.before_restart->refused_checks, id);
+    check.denied |= was_refused;
     // Checks from the data directory are added before the node is in sync.
-    check.is_unproven =
-        node_in_sync_ && spec.origin != model::Origin::kConfig && shape != Shape::kMaintenance;
-    if (options_.before_restart != nullptr &&
-        std::ranges::binary_search(options_.before_restart->refused_checks, id))
-      check.is_unproven = check.denied = spec.origin != model::Origin::kConfig;
-  }
-  if (!known || (spec.origin != model::Origin::kConfig && check.token != spec.token)) {
-    check.in_catalog = false;
-    check.has_new_token = !added;
+    if (was_refused || (by_caller && node_in_sync_ && shape != Shape::kMaintenance))
+      check.standing = OwnCheck::Standing::kUnproven;
+  } else if (by_caller && check.token != spec.token && check.standing != OwnCheck::Standing::kUnproven) {
+    check.standing = OwnCheck::Standing::kRedefined;
   }
   check.token = spec.token;
   const bool keeps_deadline = known && spec.origin == model::Origin::kConfig && check.ttl == spec.ttl;

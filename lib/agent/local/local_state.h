@@ -50,6 +50,14 @@ std::string maintenance_id(std::string_view service_id);
 
 /// One of the agent's checks.
 struct OwnCheck {
+  /// Decides whether a check whose token is denied may borrow another.
+  enum class Standing : std::uint8_t {
+    kUnproven,   ///< a caller has added it, and every push was denied: never
+    kPending,    ///< not yet seen in the catalog: once it has failed
+    kRedefined,  ///< the same, but the catalog's record proves nothing, since another token wrote it
+    kAccepted,   ///< always
+  };
+
   model::CheckPtr record;  ///< null: gone here, but perhaps not from the catalog
   base::Text service_id;   ///< whose it is; empty: the node's
   base::Text token;        ///< what it is pushed with
@@ -68,11 +76,12 @@ struct OwnCheck {
   std::uint64_t seen = 0;      ///< the reconciliation that met it in the catalog
   bool dirty = false;          ///< the catalog has yet to hear of it
   bool borrows_token = false;  ///< its next push has its service's token, or for a node the agent's
-  bool in_catalog = false;     ///< the catalog has accepted it at some time
-  bool has_new_token = false;  ///< the catalog's record may be that of another token
-  bool is_unproven = false;    ///< a caller has added it, and every push was denied
-  bool denied = false;         ///< its last push was
-  bool has_result = false;     ///< its status is not just the initial one
+  Standing standing = Standing::kPending;
+  bool denied = false;      ///< its last push was
+  bool has_result = false;  ///< its status is not just the initial one
+
+  /// Whether it has to stay out of the catalog, also after a restart.
+  bool is_refused() const { return denied && standing == Standing::kUnproven; }
 };
 
 /// What is told to the catalog together, and one telling after another: a service with its checks, or (with

@@ -11,6 +11,7 @@ namespace discovery::agent {
 using model::DeregisterCommand;
 using model::HealthCheck;
 using model::RegisterCommand;
+using Standing = OwnCheck::Standing;
 using Withdrawal = SyncUnit::Withdrawal;
 
 namespace {
@@ -132,7 +133,8 @@ bool LocalState::push_with_service_token(SyncUnit& unit, const std::string& chec
   const auto found = checks_.find(check_id);
   if (found == checks_.end() || found->second.service_id != unit.id) return false;
   OwnCheck& check = found->second;
-  if (!check.in_catalog && (check.is_unproven || !has_failed(unit, check_id))) return false;
+  if (check.standing == Standing::kUnproven) return false;
+  if (check.standing != Standing::kAccepted && !has_failed(unit, check_id)) return false;
   check.borrows_token = true;
   mark_dirty(unit, check_id, check);
   return true;
@@ -153,9 +155,10 @@ void LocalState::push_applied(SyncUnit& unit, const Push& push) {
   for (const std::string& id : push.checks) {
     const auto found = checks_.find(id);
     if (found == checks_.end()) continue;
-    found->second.in_catalog = !push.removal;
-    if (found->second.denied && found->second.is_unproven) options_.status_changed();
-    found->second.denied = found->second.is_unproven = false;
+    OwnCheck& check = found->second;
+    if (check.is_refused()) options_.status_changed();
+    check.denied = false;
+    if (!push.removal) check.standing = Standing::kAccepted;
   }
 }
 
@@ -168,7 +171,7 @@ bool LocalState::push_denied(SyncUnit& unit, const Push& push) {
   bool borrows = false;
   for (const std::string& id : push.checks) {
     if (const auto found = checks_.find(id);
-        found != checks_.end() && !std::exchange(found->second.denied, true) && found->second.is_unproven)
+        found != checks_.end() && !std::exchange(found->second.denied, true) && found->second.is_refused())
       options_.status_changed();
     if (push.has_check_token) {
       borrows |= push_with_service_token(unit, id);
@@ -293,7 +296,8 @@ void LocalState::settle_check(SyncUnit& unit, const std::string& id, bool accept
   if (found == checks_.end() || found->second.service_id != unit.id) return;
   OwnCheck& check = found->second;
   if (!accepted) {
-    if (!check.denied) check.is_unproven = false;  // its token may end before the servers are back
+    // Its token may end before the servers are back.
+    if (check.standing == Standing::kUnproven && !check.denied) check.standing = Standing::kPending;
     mark_dirty(unit, id, check);
   } else if (!check.record && !check.dirty) {
     unit.checks.erase(id);
@@ -384,7 +388,7 @@ void LocalState::reconcile_check(const HealthCheck& remote, std::uint64_t since)
   }
   auto& [id, check] = *found;
   check.seen = reconciliation_;
-  check.in_catalog |= !check.has_new_token;
+  if (check.standing == Standing::kPending) check.standing = Standing::kAccepted;
   if (check.version > since || check.dirty || !check.record) return;
   const bool same = deferred_.contains(id) ? same_without_output(*check.record, remote)
                                            : check.record->same_content(remote);

@@ -27,7 +27,7 @@ struct RestartState {
   std::map<std::string, std::int64_t> sidecar_ports{};  ///< by service ID
   std::map<std::string, std::int64_t> stored_ports{};   ///< of registrations in the data directory; not saved
   std::map<std::string, model::HealthCheck> central_maintenance{};  ///< of withdrawn services, by their ID
-  std::vector<std::string> refused_checks{};                        ///< sorted IDs; see OwnCheck::is_unproven
+  std::vector<std::string> refused_checks{};  ///< sorted IDs; see OwnCheck::is_refused()
 };
 
 /// Keeps a RestartState in one file, which is rewritten on a worker after each change. Without the file,
