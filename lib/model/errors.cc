@@ -58,6 +58,7 @@ constexpr KnownClause kKnownClauses[] = {
     {"No service registered with ID", Code::kInternal, Reason::kUnknownService},
     {"unknown service", Code::kInternal, Reason::kNoSuchMethod},
     {"the state is full", Code::kResourceExhausted},
+    {"the state may be full", Code::kResourceExhausted},
     {"the change is too large", Code::kResourceExhausted, Reason::kTooLarge},
 };
 

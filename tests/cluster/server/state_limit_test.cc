@@ -54,6 +54,7 @@ TEST_CASE_METHOD(LimitedState, "a full state refuses only new data, until some i
   CHECK(offer("api", "").code() == Code::kResourceExhausted);
   CHECK(write(model::TxnCommand{{model::KvOperation{Verb::kSet, "k/new-key", "v"}}}).code() ==
         Code::kResourceExhausted);
+  CHECK_THAT(limit.health().message(), Catch::Contains("new data is refused"));
   CHECK(put(0).ok());
   CHECK(offer("web", "connection refused").ok());
   CHECK(limit.admit(model::SessionCommand{}, 500).ok());
@@ -72,6 +73,15 @@ TEST_CASE_METHOD(LimitedState, "a long log does not make a small state full", "[
   }
   CHECK(put(1).ok());
   CHECK(limit.health().ok());
+}
+
+TEST_CASE_METHOD(LimitedState, "a new leader admits some data before it has measured", "[state_limit]") {
+  logged = 8U << 20;
+  CHECK(offer("web", "").ok());
+  CHECK(put(0, 1000).ok());
+  CHECK_THAT(put(1, 1000).message(), Catch::Contains("try again"));
+  simulation.run_for(1s);
+  CHECK(put(1).ok());
 }
 
 }  // namespace

@@ -17,6 +17,9 @@ namespace {
 constexpr Duration kSizePoll = std::chrono::seconds(1);
 /// This fraction of the capacity is left for the commands that are never refused.
 constexpr std::uint64_t kReservedFraction = 32;
+/// This fraction of the limit is admitted before the first measurement, whatever the estimate. It is small,
+/// because each new leader of a full state takes it from the reserve.
+constexpr std::uint64_t kUnmeasuredFraction = 2048;
 
 std::string in_mebibytes(std::uint64_t bytes) { return std::to_string(bytes >> 20) + " MiB"; }
 
@@ -88,11 +91,16 @@ Status StateLimit::admit(const model::Command& command, std::uint64_t entry_byte
   if (estimate < warning_bytes_) return {};
   if (!polling_) poll_in({});
   if (!adds_data(command, state_.snapshot())) return {};
-  if ((measured_ ? *measured_ + added_ : estimate) + entry_bytes <= limit_bytes_) {
+  const std::uint64_t size =
+      measured_ ? *measured_ + added_
+                : std::min(estimate, limit_bytes_ - limit_bytes_ / kUnmeasuredFraction + added_);
+  if (size + entry_bytes <= limit_bytes_) {
     added_ += entry_bytes;
     return {};
   }
   if (added_ > 0) next_measurement_ = {};  // some of that may have replaced other data
+  if (!measured_)
+    return {Code::kResourceExhausted, "the state may be full: the leader is measuring it; try again"};
   return {Code::kResourceExhausted, "the state is full: it must fit into a snapshot (limit " +
                                         in_mebibytes(limit_bytes_) + "); delete data"};
 }
@@ -112,6 +120,7 @@ void StateLimit::poll() {
   if (estimate_() < warning_bytes_) {
     polling_ = false;
     measured_.reset();
+    added_ = 0;
     return;
   }
   state::Snapshot snapshot = state_.snapshot();
