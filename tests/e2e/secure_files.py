@@ -105,7 +105,7 @@ def check_dns_token():
     secure("dns", server)
     secure("-add-server", "dns", "127.0.0.33")
     management = Path("dns/management.token").read_text().strip()
-    start_agent("dns-server", server, "-config-dir=dns/server-1", join=())
+    first = start_agent("dns-server", server, "-config-dir=dns/server-1", join=())
     start_agent("dns-client", client, "-config-dir=dns/client", join=())
     for address in server, client:
         wait_for(f"DNS at {address}", lambda at=address: subprocess.getoutput(
@@ -118,6 +118,12 @@ def check_dns_token():
     expect("delete", cli("acl", "token", "delete", at_server, f"-token={management}", f"-accessor-id={accessor}")[0], 0)
     wait_for("advice on the revoked token",
              lambda: "acl.tokens.dns" in cli("doctor", "-advice", at_server, f"-token={management}")[1])
+    first.kill()
+    first.wait()
+    start_agent("dns-server", server, "-config-dir=dns/server-1", '-hcl=acl { tokens { initial_management = "new" } }', join=())
+    wait_for("the new management token", lambda: call(server, "acl/token/self", token="new"))
+    expect("the DNS token stays deleted", call(server, "acl/token/self", token=token) is None)
+    wait_for("the warning", lambda: "initial_dns is ignored" in Path("dns-server.log").read_text())
 
 
 def check_directory_of_0_3():

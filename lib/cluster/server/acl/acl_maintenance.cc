@@ -58,6 +58,13 @@ void add_dns_token(const state::Snapshot& snapshot, const std::string& secret, s
   commands.push_back(set(finish(std::move(token))));
 }
 
+/// Whether the initial management token is about to bootstrap the ACL system.
+bool bootstraps(const state::Snapshot& snapshot, const AclOptions& options) {
+  return options.primary.empty() && state::acl_bootstrap_index(snapshot) == 0 &&
+         !options.initial_management.empty() &&
+         !state::find_token_by_secret(snapshot, options.initial_management);
+}
+
 std::vector<model::Command> first_acls(const state::Snapshot& snapshot, const AclOptions& options,
                                        std::chrono::nanoseconds now, env::Random& random) {
   std::vector<model::Command> commands;
@@ -69,11 +76,11 @@ std::vector<model::Command> first_acls(const state::Snapshot& snapshot, const Ac
   }
   if (!options.initial_management.empty() &&
       !state::find_token_by_secret(snapshot, options.initial_management)) {
-    add_dns_token(snapshot, options.initial_dns, now, random, commands);
+    const bool is_first = bootstraps(snapshot, options);
+    if (is_first) add_dns_token(snapshot, options.initial_dns, now, random, commands);
     AclToken token =
         make_token(env::random_uuid(random), options.initial_management, "Initial Management Token", now);
     token.policies = {{std::string(model::kGlobalManagement), ""}};
-    const bool is_first = state::acl_bootstrap_index(snapshot) == 0;
     commands.push_back(
         set(finish(std::move(token)), is_first ? model::AclVerb::kBootstrap : model::AclVerb::kSet));
   }
@@ -102,6 +109,18 @@ std::vector<model::Command> due_acls(const state::Snapshot& snapshot, const AclO
     commands.emplace_back(model::AclCommand{std::move(change)});
   }
   return commands;
+}
+
+void warn_of_ignored_tokens(const state::Snapshot& snapshot, const AclOptions& options, LogSink& log) {
+  if (!options.enabled || bootstraps(snapshot, options)) return;
+  const auto check = [&](const std::string& key, const std::string& secret) {
+    if (secret.empty() || state::find_token_by_secret(snapshot, secret)) return;
+    log.write(Level::kWarn, "agent.server",
+              "acl.tokens." + key +
+                  " is ignored: its token is created only when initial_management first bootstraps the ACL "
+                  "system; remove the key, or create the token with `discoveryd acl token create -secret`");
+  };
+  check("initial_dns", options.initial_dns);
 }
 
 }  // namespace discovery::server

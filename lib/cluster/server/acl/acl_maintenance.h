@@ -18,4 +18,7 @@ inline constexpr std::string_view kServerToken = "server-management-token";
 std::vector<model::Command> due_acls(const state::Snapshot& snapshot, const AclOptions& options,
                                      std::chrono::nanoseconds now, env::Random& random);
 
+/// Logs each initial token that does not exist, and that due_acls() will not create.
+void warn_of_ignored_tokens(const state::Snapshot& snapshot, const AclOptions& options, LogSink& log);
+
 }  // namespace discovery::server

@@ -64,6 +64,7 @@ Upkeep::Upkeep(env::Env& env, const state::Store& state, std::string datacenter,
       expiring_(env.make_timer()) {}
 
 void Upkeep::begin() {
+  warn_of_ignored_tokens(state_.snapshot(), acl_, env_.log());
   note_gateways(state_.snapshot());
   look();
 }
