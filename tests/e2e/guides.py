@@ -103,10 +103,11 @@ def check_refused_installations():
     before = state()
     shell(host, f"""discoveryd secure other {host}
                     cp -r cluster/server-1 foreign; cp other/server-1/*.pem foreign
+                    cp -r cluster/server-1 logging; echo 'log_file = "/var/log/a.log"' >logging/log.hcl
                     cp -r cluster/server-1 mixed; cp other/server-1/agent-key.pem mixed""")
     for folder, cause in (("cluster", "one agent's directory"), ("cluster/server-2", "not an address of this machine"),
                           ("cluster/client", "-add-client"), ("other/server-1", "data of another agent"),
-                          ("foreign", "CA in use would refuse"), ("mixed", "validation failed")):
+                          ("foreign", "CA in use would refuse"), ("mixed", "validation failed"), ("logging", "ReadWritePaths")):
         text = outcome(host, f"discoveryd secure -install {folder}")
         expect(f"{folder} is refused", cause in text and text.endswith("failed\n"), seen=text)
         expect("nothing has changed", state() == before)
@@ -116,12 +117,16 @@ def check_refused_installations():
 def check_unusable_installations():
     """Root could use these files, but the unit cannot."""
     shell(SPARE, f"discoveryd secure unusable {SPARE}")
+    installed = pathlib.Path(SPARE, "etc/discoveryd/discoveryd.hcl")
+    changed_at = installed.stat().st_ctime_ns
     for mode, setting, cause in (("600", 'log_level = "info"', "own.hcl"), ("644", 'data_dir = "/srv/data"', "ReadWritePaths"),
-                                 ("644", 'snapshot_dir = "/tmp/backups"', "ReadWritePaths")):
+                                 ("644", 'snapshot_dir = "/tmp/backups"', "ReadWritePaths"),
+                                 ("644", 'audit { sink "a" { path = "/var/log/audit.json" } }', "ReadWritePaths")):
         shell(SPARE, f"echo '{setting}' >/etc/discoveryd/own.hcl; chmod {mode} /etc/discoveryd/own.hcl")
         text = outcome(SPARE, "discoveryd secure -install unusable/server-1")
         expect(f"{setting} with mode {mode} is refused", cause in text and text.endswith("failed\n"), seen=text)
         shell(SPARE, "rm /etc/discoveryd/own.hcl; test ! -e /etc/discoveryd/agent.pem")
+    expect("refused files were never in place", installed.stat().st_ctime_ns, changed_at)
 
 
 def check_interrupted_installation():

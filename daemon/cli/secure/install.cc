@@ -19,6 +19,7 @@
 #include "daemon/cli/secure/plan.h"
 #include "lib/agent/config/host.h"
 #include "lib/agent/config/production.h"
+#include "lib/audit/sink.h"
 #include "lib/foundation/env/posix_files.h"
 #include "lib/node/agent_tls.h"
 
@@ -32,8 +33,10 @@ constexpr const char* kUser = "discoveryd";
 constexpr const char* kOwnUnit = "/etc/systemd/system/discoveryd.service";
 constexpr const char* kDropIns = "/etc/systemd/system/discoveryd.service.d";
 constexpr const char* kPrevious = "previous";
+constexpr const char* kMainFile = "discoveryd.hcl";
+constexpr const char* kStaging = "/etc/discoveryd/.staging";
 
-/// Contents by installed path.
+/// Contents by file name.
 using Files = std::map<fs::path, std::string>;
 
 struct Owner {
@@ -82,10 +85,11 @@ fs::path next_previous(const fs::path& folder) {
 }
 
 /// agent.hcl replaces the package's file, which an upgrade might bring back if it were removed.
-Result<Files> read_files(const std::string& folder, const agent::Config& config) {
+/// Paths in the configuration are changed to `target`.
+Result<Files> read_files(const std::string& folder, const agent::Config& config, const char* target) {
   std::string old_path = hcl_quote(fs::path(config.tls.defaults.cert_file).parent_path().string() + "/");
   old_path.pop_back();
-  const std::string new_path = std::string("\"") + kConfigDirectory + "/";
+  const std::string new_path = std::string("\"") + target + "/";
   Files files;
   for (const fs::path& path : entries_of(folder)) {
     if (!fs::is_regular_file(path)) continue;
@@ -95,8 +99,8 @@ Result<Files> read_files(const std::string& folder, const agent::Config& config)
     for (std::size_t at = text->find(old_path); is_config && at != std::string::npos;
          at = text->find(old_path, at + new_path.size()))
       text->replace(at, old_path.size(), new_path);
-    const fs::path name = path.filename() == "agent.hcl" ? "discoveryd.hcl" : path.filename();
-    if (!files.emplace(kConfigDirectory / name, *std::move(text)).second)
+    const fs::path name = path.filename() == "agent.hcl" ? kMainFile : path.filename();
+    if (!files.emplace(name, *std::move(text)).second)
       return invalid_argument("agent.hcl is installed as discoveryd.hcl: rename " + folder +
                               "/discoveryd.hcl");
   }
@@ -128,11 +132,22 @@ Status check_unit() {
   return {};
 }
 
-/// The packaged unit can keep files only in its state directory. A customized one is not judged.
-Status check_sandbox(const agent::Config& config) {
+std::vector<std::string> written_paths(const agent::Config& config) {
+  std::vector<std::string> paths{config.data_dir, config.snapshot_dir, config.log_file};
+  const auto sink = audit::read_sink(config.audit.sink);
+  // A pipe can be written on a read-only mount.
+  if (config.audit.enabled && sink.ok() && !fs::is_fifo(fs::symlink_status(sink->path)))
+    paths.push_back(sink->path);
+  return paths;
+}
+
+/// The packaged unit can keep files only in its state directory. A customized one is not judged, nor are the
+/// paths `in_use`, which must not hold up a renewal.
+Status check_sandbox(const agent::Config& config, const std::vector<std::string>& in_use) {
   if (is_taken(kOwnUnit) || !entries_of(kDropIns).empty()) return {};
   const std::string writable = fs::weakly_canonical(config::kDataDirectory) / "";
-  for (const std::string& path : {config.data_dir, config.snapshot_dir, config.log_file}) {
+  for (const std::string& path : written_paths(config)) {
+    if (std::ranges::find(in_use, path) != in_use.end()) continue;
     if (!path.empty() && !(fs::weakly_canonical("/" / fs::path(path)) / "").string().starts_with(writable))
       return invalid_argument("the unit cannot keep files in " + path +
                               "; add that to ReadWritePaths with `systemctl edit discoveryd`");
@@ -140,14 +155,14 @@ Status check_sandbox(const agent::Config& config) {
   return {};
 }
 
-/// Validates the installed files as the unit's user, who may not be able to read all that root can.
+/// Validates the staged files as the unit's user, who may not be able to read all that root can.
 Status validate_as(Context& context, Owner owner) {
   const gid_t own_group = ::getegid();
   const bool switched = ::initgroups(kUser, owner.group) == 0 &&
                         ::setresgid(owner.group, owner.group, own_group) == 0 &&
                         ::setresuid(owner.user, owner.user, 0) == 0;
   Status status = switched ? Status() : env::posix_error("cannot act as the user discoveryd", errno);
-  if (switched && make_validate()->run(context, {kConfigDirectory}) != kExitSuccess)
+  if (switched && make_validate()->run(context, {kStaging}) != kExitSuccess)
     status = invalid_argument("Nothing was installed. The files were checked as the user discoveryd.");
   if (::setresuid(0, 0, 0) != 0 || ::setgid(own_group) != 0)
     return env::posix_error("cannot act as root again", errno);
@@ -181,6 +196,57 @@ Status set_data_aside(Context& context, const std::string& data_dir) {
   return status;
 }
 
+/// Holds new files in kStaging, where the agent does not read them.
+class Staging {
+ public:
+  Staging() {
+    fs::remove_all(kStaging);
+    fs::create_directory(kStaging);
+    fs::permissions(kStaging, fs::perms::owner_all | fs::perms::others_read | fs::perms::others_exec |
+                                  fs::perms::group_read | fs::perms::group_exec);
+  }
+  Staging(const Staging&) = delete;
+  Staging& operator=(const Staging&) = delete;
+  ~Staging() {
+    std::error_code ignored;
+    fs::remove_all(path_, ignored);
+  }
+
+  Status write(const Files& files, Owner owner) const {
+    for (const auto& [name, content] : files) {
+      const fs::path path = path_ / name;
+      if (Status status = env::PosixFiles().replace(path, content); !status.ok()) return status;
+      if (::lchown(path.c_str(), owner.user, owner.group) != 0)
+        return env::posix_error("cannot change the owner of " + path.string(), errno);
+    }
+    return {};
+  }
+
+ private:
+  const fs::path path_ = kStaging;
+};
+
+/// Returns the configuration that the files in `folder` would give together with the operator's, if it is
+/// valid.
+Result<agent::Config> try_files(Context& context, const std::string& folder, const agent::Config& config,
+                                Owner owner) {
+  const Result<Files> files = read_files(folder, config, kStaging);
+  if (!files.ok()) return files.status();
+  const Staging staging;
+  for (const fs::path& path : entries_of(kConfigDirectory)) {
+    if (path != kStaging && !files->contains(path.filename()))
+      fs::create_symlink(path, kStaging / path.filename());
+  }
+  Status status = staging.write(*files, owner);
+  if (status.ok()) status = validate_as(context, owner);
+  if (!status.ok()) return status;
+  Result<agent::Config> merged = read_agent_config(kStaging);
+  // `validate` only warns of this for a client, but here all agents have the same CAs.
+  if (merged.ok()) status = node::try_rpc_certificate(*merged);
+  if (!status.ok()) return status;
+  return merged;
+}
+
 /// Replaces files in the configuration directory, and puts the old ones back unless commit() is called.
 class Replacement {
  public:
@@ -202,17 +268,17 @@ class Replacement {
     fs::remove(previous_, error);  // if it is empty
   }
 
-  Status write(const Files& files, Owner owner) {
-    if (Status status = env::PosixFiles().make_directory(previous_); !status.ok()) return status;
-    for (const auto& [path, content] : files) {
-      const fs::path copy = is_taken(path) ? previous_ / path.filename() : fs::path();
+  /// Renames the staged files into place. The main file goes last, since it names the others.
+  Status install(const Files& files) {
+    env::PosixFiles disk;
+    if (Status status = disk.make_directory(previous_); !status.ok()) return status;
+    for (const auto& [name, content] : files) {
+      const fs::path path = kConfigDirectory / name, copy = is_taken(path) ? previous_ / name : fs::path();
       if (!copy.empty()) fs::create_hard_link(path, copy);
       replaced_.emplace(path, copy);
-      if (Status status = env::PosixFiles().replace(path, content); !status.ok()) return status;
-      if (::lchown(path.c_str(), owner.user, owner.group) != 0)
-        return env::posix_error("cannot change the owner of " + path.string(), errno);
+      if (name != kMainFile) fs::rename(kStaging / name, path);
     }
-    return {};
+    return disk.rename(fs::path(kStaging) / kMainFile, fs::path(kConfigDirectory) / kMainFile);
   }
 
   void commit() {
@@ -238,8 +304,9 @@ Result<bool> reload(ApiClientConfig api, const std::string& token) {
   return response.ok();
 }
 
-Status update(Context& context, Replacement& replacement, const ApiClientConfig& api,
-              const std::string& token) {
+Status update(Context& context, const Files& files, const ApiClientConfig& api, const std::string& token) {
+  Replacement replacement(context);
+  if (Status status = replacement.install(files); !status.ok()) return status;
   const Result<bool> reloaded = reload(api, token);
   if (!reloaded.ok()) {
     replacement.undo();
@@ -252,12 +319,12 @@ Status update(Context& context, Replacement& replacement, const ApiClientConfig&
 }
 
 /// The old data goes before the new files come, so that no interruption leaves the two together.
-Status start_anew(Context& context, const Files& files, Owner owner, const std::string& data_dir) {
+Status start_anew(Context& context, const Files& files, const std::string& data_dir) {
   Replacement replacement(context);
   Status status = systemctl(context, "enable");
   if (status.ok()) status = systemctl(context, "stop");
   if (status.ok()) status = set_data_aside(context, data_dir);
-  if (status.ok()) status = replacement.write(files, owner);
+  if (status.ok()) status = replacement.install(files);
   if (!status.ok()) return status;
   replacement.commit();
   return systemctl(context, "start");
@@ -285,7 +352,7 @@ Status install_agent(Context& context, const std::string& folder, const ApiClien
                               installed = read_agent_config(kConfigDirectory);
   if (!config.ok()) return config.status();
   if (!installed.ok()) return installed.status();
-  const Result<Files> files = read_files(folder, *config);
+  const Result<Files> files = read_files(folder, *config, kConfigDirectory);
   if (!files.ok()) return files.status();
   // Names repeat across clusters; a recovery token belongs to one agent.
   const std::string& recovery = config->acl.tokens.agent_recovery;
@@ -293,21 +360,17 @@ Status install_agent(Context& context, const std::string& folder, const ApiClien
   if (is_update) await_agent(context, api);
 
   const SignalGate uninterrupted;
-  Replacement replacement(context);
   Status status = check_source(folder, *config);
   if (status.ok()) status = check_unit();
-  if (status.ok()) status = replacement.write(*files, *owner);
-  if (status.ok()) status = validate_as(context, *owner);
   if (!status.ok()) return status;
-  const Result<agent::Config> merged = read_agent_config(kConfigDirectory);  // with the operator's files
-  // `validate` only warns of this for a client, but here all agents have the same CAs.
-  status = merged.ok() ? node::try_rpc_certificate(*merged) : merged.status();
+  const Result<agent::Config> merged = try_files(context, folder, *config, *owner);
+  if (!merged.ok()) return merged.status();
+  status = check_sandbox(*merged, is_update ? written_paths(*installed) : std::vector<std::string>());
+  if (status.ok() && !is_update) status = check_data(*installed, merged->data_dir);
+  const Staging staging;
+  if (status.ok()) status = staging.write(*files, *owner);
   if (!status.ok()) return status;
-  if (is_update) return update(context, replacement, api, recovery);
-  replacement.undo();
-  status = check_sandbox(*merged);
-  if (status.ok()) status = check_data(*installed, merged->data_dir);
-  return status.ok() ? start_anew(context, *files, *owner, merged->data_dir) : status;
+  return is_update ? update(context, *files, api, recovery) : start_anew(context, *files, merged->data_dir);
 }
 
 }  // namespace discovery::cli::secure
