@@ -23,11 +23,18 @@ export interface Upstream {
   CentrallyConfigured?: boolean;
 }
 
+export interface EnvoyExtension {
+  Name: string;
+  Required?: boolean;
+  Arguments?: Record<string, unknown> | null;
+}
+
 export interface Proxy {
   DestinationServiceName?: string;
   DestinationServiceID?: string;
   Mode?: string;
   Upstreams?: Upstream[];
+  EnvoyExtensions?: EnvoyExtension[];
   Expose?: { Paths?: { Path: string; ListenerPort: number }[] };
 }
 

@@ -26,9 +26,11 @@ export default {
   async "explanations agree with connect explain"({ dc1, client }) {
     const Upstreams = [{ DestinationName: "shipping", DestinationPeer: "partner", LocalBindPort: 9000 }, { DestinationName: "checkout", Datacenter: "dc2", LocalBindPort: 9001 }];
     await client.put("agent/service/register", { Name: "returns", Port: 8080, Connect: { SidecarService: { Proxy: { Upstreams } } } });
+    const EnvoyExtensions = [{ Name: "builtin/lua", Arguments: { ProxyType: "connect-proxy", Listener: "inbound", Script: "-- empty" } }];
+    await dc1.put("config", { Kind: "service-defaults", Name: "returns", EnvoyExtensions });
     await until(async () => (await dc1.get("health/connect/returns")).length === 1);
     const page = await visit(client, "troubleshoot");
-    const pairs = ["web checkout", "edge web", "checkout ledger", "checkout payments", "checkout inventory", "web ledger", "nobody nothing", "returns shipping", "returns checkout"];
+    const pairs = ["web checkout", "edge web", "checkout ledger", "checkout payments", "checkout inventory", "web ledger", "nobody nothing", "returns shipping", "returns checkout", "web returns"];
     for (const [source, destination] of pairs.map((pair) => pair.split(" "))) {
       await fill(page, { "From service": source, "To service": destination });
       await press(page, "Explain");
@@ -39,6 +41,8 @@ export default {
         return (await page.locator(".verdict").textContent()).trim() === verdict;
       });
     }
+    await shows(page, ".findings li", /builtin\/lua of returns/);
+    await dc1.delete("config/service-defaults/returns");
     await client.put("agent/service/deregister/returns");
   },
 

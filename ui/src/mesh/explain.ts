@@ -4,7 +4,7 @@
 import { encodePath, message, read } from "../api";
 import { live } from "../live";
 import { datacenter, isLocal } from "../place";
-import type { Instance, Service, Upstream } from "../records";
+import type { EnvoyExtension, Instance, Service, Upstream } from "../records";
 import { exact } from "../words";
 import { describeMatch, describeNode, describeTarget } from "./chain";
 import type { Chain, Target } from "./chain";
@@ -45,6 +45,20 @@ const sameName = (a: string | undefined, b: string) => a?.toLowerCase() === b.to
 function unusableAddress({ Service, Node }: Instance) {
   const host = Service.Address || Node.Address;
   return /^[\d.]*$|:/.test(host) ? "" : `${Service.ID}: its address "${host}" is a host name, which Envoy does not dial`;
+}
+
+/** Whether a proxy refuses traffic because it cannot apply the extension, as model::effect_of() decides. */
+function blocksTraffic({ Name, Required, Arguments }: EnvoyExtension, proxyKind: string | undefined, isSource: boolean) {
+  const authorizes = Name === "builtin/ext-authz";
+  if (!Required && !authorizes) return false;
+  let kind = "connect-proxy";
+  let direction: unknown = authorizes ? "inbound" : "";
+  for (const [name, value] of Object.entries(Arguments ?? {})) {
+    const key = name.toLowerCase().replaceAll("_", "");
+    if (key === "proxytype" && typeof value === "string" && /^(ingress|api|terminating|mesh)-gateway$/.test(value)) kind = value;
+    if (key === "listener" || key === "listenertype") direction = value;
+  }
+  return kind === proxyKind && (kind !== "connect-proxy" || direction !== (isSource ? "inbound" : "outbound"));
 }
 
 export class Explainer {
@@ -109,6 +123,14 @@ export class Explainer {
     return "has the upstream on " + (upstream.LocalBindSocketPath || "port " + upstream.LocalBindPort);
   }
 
+  private checkExtensions({ Kind, Proxy }: Service, service: string, isSource: boolean) {
+    for (const extension of Proxy?.EnvoyExtensions ?? []) {
+      const blocks = blocksTraffic(extension, Kind, isSource);
+      const text = `${extension.Name} of ${service} is not supported, so ${blocks ? "its proxies refuse this traffic" : "it is not applied"}`;
+      if (!this.findings.some((finding) => finding.text === text)) this.add(blocks ? "warn" : "note", "extension", text);
+    }
+  }
+
   private async checkSource() {
     const instances = await this.get<Instance[]>("upstream", "health/connect/" + this.source, { "merge-central-config": "" });
     if (instances?.length === 0) return this.checkGatewaySource();
@@ -118,6 +140,7 @@ export class Explainer {
       const method = this.dialMethod(instance.Service);
       works = this.add(method ? "ok" : "fail", "upstream", `${instance.Service.ID} on ${instance.Node.Node} ${method || "has no upstream " + this.destination}`) || works;
       if (failingCheck(instance)) this.add("warn", "source", failingCheck(instance));
+      this.checkExtensions(instance.Service, this.source, true);
     }
     if (works) this.soften(first, "warn");
   }
@@ -177,10 +200,13 @@ export class Explainer {
 
   private async checkHealth(target: Target) {
     const name = describeTarget(target);
-    const instances = await this.get<Instance[]>("health", "health/connect/" + target.Service, { dc: target.Datacenter ?? datacenter, filter: target.Subset?.Filter ?? "" });
+    const instances = await this.get<Instance[]>("health", "health/connect/" + target.Service, { dc: target.Datacenter ?? datacenter, filter: target.Subset?.Filter ?? "", "merge-central-config": "" });
     if (!instances) return false;
     if (instances.length === 0) return this.add("fail", "health", `${name} has no instance in the mesh that your token can read`);
-    for (const instance of instances) this.receivers.add(instance.Service.Service);
+    for (const instance of instances) {
+      this.checkExtensions(instance.Service, target.Service, false);
+      this.receivers.add(instance.Service.Service);
+    }
     const dialed = this.callsWithEnvoy && (target.Datacenter ?? datacenter) === datacenter;
     const failures = instances.map((instance) => failingCheck(instance, target.Subset?.OnlyPassing) || (dialed ? unusableAddress(instance) : "")).filter(Boolean);
     for (const failure of failures.slice(0, MAX_FAILURES_SHOWN)) this.add("note", "health", failure);
