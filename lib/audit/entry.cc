@@ -5,6 +5,7 @@
 
 #include "lib/audit/grants.h"
 #include "lib/foundation/base/reason.h"
+#include "lib/foundation/base/uuid.h"
 #include "lib/model/acl/acl.h"
 #include "lib/model/acl/explain.h"
 
@@ -13,6 +14,14 @@ namespace {
 
 bool is_refusal(const Status& status) {
   return acl::is_denial(status) && base::reason_of(status) != base::Reason::kAclsDisabled;
+}
+
+/// A secret is easily mistaken for the ID of any ACL record.
+bool may_name_secret(const Event& event) {
+  const model::Activity& activity = event.activity;
+  const bool is_acl =
+      activity.operation.starts_with("acl.") || event.request.find(" /v1/acl/") != std::string::npos;
+  return activity.may_name_secret || (is_acl && base::is_uuid(activity.target));
 }
 
 }  // namespace
@@ -59,7 +68,7 @@ void Entry::finish_as(std::string_view result, std::string error) {
   if (result != "denied" && (activity.operation.empty() || activity.routine)) return;
   try {
     if (activity.operation.empty()) activity.operation = "read";
-    if (activity.may_name_secret && result != "ok" && !activity.target.empty())
+    if (result != "ok" && may_name_secret(event_) && !activity.target.empty())
       activity.target = model::abbreviated(activity.target);
     event_.result = result;
     event_.error = std::move(error);

@@ -204,11 +204,13 @@ def check_secrets(leader, secret):
     line(f"{leader}.audit", operation="snapshot.save", request="Snapshot", result="ok")
     for path in (f"acl/token/{secret}/clone", f"acl/policy/{secret}", "acl/token", "acl/token/not-a-token"):
         ask("PUT", path, {"AccessorID": secret, "Name": "n"})
+    ask("PUT", "kv/after-secrets", "x")
+    line(target="after-secrets")  # lines are written in the background
     for text in (secret, "not-a-token"):
         expect(f"{text} is in the agent's log", text not in pathlib.Path("client.log").read_text())
     everything = "".join(path.read_text() for path in pathlib.Path().glob("*.audit"))
     for text in (ROOT_TOKEN, secret, "not-a-token", key, query, peering, VALUE, base64.b64encode(VALUE.encode()).decode()):
-        expect(f"{text} is in a log", text not in everything)
+        expect(f"{text} is in a log", [each for each in everything.splitlines() if text in each], [])
 
 
 def check_all_routes():
