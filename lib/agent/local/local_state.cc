@@ -335,8 +335,7 @@ Result<SyncUnit*> LocalState::update_check(std::string_view id, std::string_view
   }
   OwnCheck& check = found->second;
   check.last_report = options_.discard_output ? std::string() : health::cut_output(output, check.max_output);
-  check.deadline = later(now, check.ttl);
-  expiry_.set(found->first, check.deadline);
+  expiry_.set(found->first, later(now, check.ttl));
   const bool failure = status == model::kCritical;
   check.failures = failure ? check.failures + 1 : 0;
   check.successes = failure ? 0 : check.successes + 1;
@@ -418,18 +417,18 @@ void LocalState::add_check(SyncUnit& unit, const CheckSpec& spec, Shape shape, D
   check.kind = shape == Shape::kMaintenance ? model::CheckKind::kMaintenance : spec.kind();
   check.origin = spec.origin;
   check.service_id = record.service_id;
+  const bool by_caller = spec.origin != model::Origin::kConfig;
   if (!known) {
     check.has_result = shape == Shape::kMaintenance;
+    check.standing = added ? OwnCheck::Standing::kPending : OwnCheck::Standing::kRedefined;
+    const bool was_refused = by_caller && options_.before_restart != nullptr &&
+                             std::ranges::binary_search(options_.before_restart->refused_checks, id);
+    check.denied |= was_refused;
     // Checks from the data directory are added before the node is in sync.
-    check.is_unproven = node_in_sync_ && spec.origin != model::Origin::kConfig &&
-                        (shape != Shape::kMaintenance || unit.id.empty());
-    if (options_.before_restart != nullptr &&
-        std::ranges::binary_search(options_.before_restart->refused_checks, id))
-      check.is_unproven = check.denied = spec.origin != model::Origin::kConfig;
-  }
-  if (!known || (spec.origin != model::Origin::kConfig && check.token != spec.token)) {
-    check.in_catalog = false;
-    check.has_new_token = !added;
+    if (was_refused || (by_caller && node_in_sync_ && shape != Shape::kMaintenance))
+      check.standing = OwnCheck::Standing::kUnproven;
+  } else if (by_caller && check.token != spec.token && check.standing != OwnCheck::Standing::kUnproven) {
+    check.standing = OwnCheck::Standing::kRedefined;
   }
   check.token = spec.token;
   const bool keeps_deadline = known && spec.origin == model::Origin::kConfig && check.ttl == spec.ttl;
@@ -469,8 +468,7 @@ void LocalState::add_check(SyncUnit& unit, const CheckSpec& spec, Shape shape, D
   if (check.ttl == Duration::zero()) {
     expiry_.clear(id);
   } else if (!keeps_deadline) {
-    check.deadline = later(now, ttl_left);
-    expiry_.set(id, check.deadline);
+    expiry_.set(id, later(now, ttl_left));
   }
   if (!unchanged) mark_dirty(unit, id, check);
   if (check.kind == model::CheckKind::kAlias && spec.alias_node.empty()) {

@@ -45,15 +45,25 @@ Status unknown_check(std::string_view id);
 /// The ID that one of the checks of a service has, or is given.
 std::string check_id_of(const model::ServiceSpec& spec, std::size_t place);
 
+/// The ID of the maintenance check of a service, or (empty ID) of the node.
+std::string maintenance_id(std::string_view service_id);
+
 /// One of the agent's checks.
 struct OwnCheck {
+  /// Decides whether a check whose token is denied may borrow another.
+  enum class Standing : std::uint8_t {
+    kUnproven,   ///< a caller has added it, and every push was denied: never
+    kPending,    ///< not yet seen in the catalog: once it has failed
+    kRedefined,  ///< the same, but the catalog's record proves nothing, since another token wrote it
+    kAccepted,   ///< always
+  };
+
   model::CheckPtr record;  ///< null: gone here, but perhaps not from the catalog
   base::Text service_id;   ///< whose it is; empty: the node's
   base::Text token;        ///< what it is pushed with
   model::CheckKind kind = model::CheckKind::kTtl;
   model::Origin origin = model::Origin::kApi;
   Duration ttl{};         ///< 0: it is no TTL check
-  Duration deadline{};    ///< of the TTL
   Duration interval{};    ///< 0: it does not run
   Duration reap_after{};  ///< its service goes when it was critical for so long; 0: never
   base::Text alias_of;    ///< the local service that it mirrors; empty: it does not, or the node
@@ -66,11 +76,12 @@ struct OwnCheck {
   std::uint64_t seen = 0;      ///< the reconciliation that met it in the catalog
   bool dirty = false;          ///< the catalog has yet to hear of it
   bool borrows_token = false;  ///< its next push has its service's token, or for a node the agent's
-  bool in_catalog = false;     ///< the catalog has accepted it at some time
-  bool has_new_token = false;  ///< the catalog's record may be that of another token
-  bool is_unproven = false;    ///< a caller has added it, and every push was denied
-  bool denied = false;         ///< its last push was
-  bool has_result = false;     ///< its status is not just the initial one
+  Standing standing = Standing::kPending;
+  bool denied = false;      ///< its last push was
+  bool has_result = false;  ///< its status is not just the initial one
+
+  /// Whether it has to stay out of the catalog, also after a restart.
+  bool is_refused() const { return denied && standing == Standing::kUnproven; }
 };
 
 /// What is told to the catalog together, and one telling after another: a service with its checks, or (with
@@ -233,6 +244,8 @@ class LocalState {
   const std::map<std::string, SyncUnit, std::less<>>& units() const noexcept { return units_; }
   const std::map<std::string, OwnCheck, std::less<>>& checks() const noexcept { return checks_; }
 
+  /// Zero for a check without a running TTL.
+  Duration ttl_left(std::string_view id, Duration now) const { return expiry_.at(id).value_or(now) - now; }
   /// When take_due() has something to do next.
   std::optional<Duration> next_deadline() const;
   /// Does one thing that is due: lets a check expire, removes a service that was critical for too long, or
@@ -251,8 +264,11 @@ class LocalState {
   void push_done(SyncUnit& unit, const Push& push, bool accepted);
   /// After push_done(): the catalog has applied it.
   void push_applied(SyncUnit& unit, const Push& push);
-  /// Before a withdrawal: keeps what only the catalog has of the service, of the node's checks.
-  void keep_central_maintenance(SyncUnit& unit, const model::Checks& remote);
+  /// Before a withdrawal: keeps what only the catalog has of the service, of the node's checks. Returns
+  /// whether they include any of the service's, which shows that the agent may read those.
+  bool keep_central_maintenance(SyncUnit& unit, const model::Checks& remote);
+  /// Stands in for a check of central maintenance that the agent may not read.
+  model::CheckPtr unread_central_maintenance(const SyncUnit& unit) const;
   /// After push_done(): the token of `push` may not make its change. Returns whether another push should
   /// follow at once.
   bool push_denied(SyncUnit& unit, const Push& push);

@@ -11,9 +11,12 @@ namespace discovery::agent {
 using model::DeregisterCommand;
 using model::HealthCheck;
 using model::RegisterCommand;
+using Standing = OwnCheck::Standing;
 using Withdrawal = SyncUnit::Withdrawal;
 
 namespace {
+
+constexpr std::string_view kCentralMaintenance = "central-maintenance";
 
 /// Whether the catalog's node says what the agent says of itself.
 bool same_node(const model::Node& remote, const AgentIdentity& identity) {
@@ -37,7 +40,7 @@ bool same_service(const model::ServiceInstance& local, const model::ServiceInsta
 
 /// Maintenance that an operator started in the catalog instead of on this agent (ui/src/maintenance.tsx).
 bool is_central_maintenance(const HealthCheck& check) {
-  return check.type == "central-maintenance" && check.is_maintenance();
+  return check.type == kCentralMaintenance && check.is_maintenance();
 }
 
 /// `remote` is equal but perhaps for the output.
@@ -130,7 +133,8 @@ bool LocalState::push_with_service_token(SyncUnit& unit, const std::string& chec
   const auto found = checks_.find(check_id);
   if (found == checks_.end() || found->second.service_id != unit.id) return false;
   OwnCheck& check = found->second;
-  if (!check.in_catalog && (check.is_unproven || !has_failed(unit, check_id))) return false;
+  if (check.standing == Standing::kUnproven) return false;
+  if (check.standing != Standing::kAccepted && !has_failed(unit, check_id)) return false;
   check.borrows_token = true;
   mark_dirty(unit, check_id, check);
   return true;
@@ -151,9 +155,10 @@ void LocalState::push_applied(SyncUnit& unit, const Push& push) {
   for (const std::string& id : push.checks) {
     const auto found = checks_.find(id);
     if (found == checks_.end()) continue;
-    found->second.in_catalog = !push.removal;
-    if (found->second.denied && found->second.is_unproven) options_.status_changed();
-    found->second.denied = found->second.is_unproven = false;
+    OwnCheck& check = found->second;
+    if (check.is_refused()) options_.status_changed();
+    check.denied = false;
+    if (!push.removal) check.standing = Standing::kAccepted;
   }
 }
 
@@ -166,7 +171,7 @@ bool LocalState::push_denied(SyncUnit& unit, const Push& push) {
   bool borrows = false;
   for (const std::string& id : push.checks) {
     if (const auto found = checks_.find(id);
-        found != checks_.end() && !std::exchange(found->second.denied, true) && found->second.is_unproven)
+        found != checks_.end() && !std::exchange(found->second.denied, true) && found->second.is_refused())
       options_.status_changed();
     if (push.has_check_token) {
       borrows |= push_with_service_token(unit, id);
@@ -181,10 +186,27 @@ void LocalState::set_central_maintenance(SyncUnit& unit, const model::CheckPtr& 
   if (std::exchange(unit.central_maintenance, check) != check) options_.status_changed();
 }
 
-void LocalState::keep_central_maintenance(SyncUnit& unit, const model::Checks& remote) {
+bool LocalState::keep_central_maintenance(SyncUnit& unit, const model::Checks& remote) {
+  bool is_readable = false;
   for (const model::CheckPtr& check : remote) {
-    if (check->service_id == unit.id && is_central_maintenance(*check)) set_central_maintenance(unit, check);
+    if (check->service_id != unit.id) continue;
+    is_readable = true;
+    if (is_central_maintenance(*check)) set_central_maintenance(unit, check);
   }
+  return is_readable;
+}
+
+model::CheckPtr LocalState::unread_central_maintenance(const SyncUnit& unit) const {
+  HealthCheck check;
+  check.node = identity_.self.node_name;
+  check.check_id = maintenance_id(unit.id);
+  check.name = "Service Maintenance Mode";
+  check.status = model::kCritical;
+  check.notes = "Restored by the agent, whose token may not read the original reason.";
+  check.service_id = unit.id;
+  if (unit.service) check.service_name = unit.service->name;
+  check.type = kCentralMaintenance;
+  return std::make_shared<const HealthCheck>(std::move(check));
 }
 
 std::optional<Push> LocalState::next_push(SyncUnit& unit) {
@@ -274,7 +296,8 @@ void LocalState::settle_check(SyncUnit& unit, const std::string& id, bool accept
   if (found == checks_.end() || found->second.service_id != unit.id) return;
   OwnCheck& check = found->second;
   if (!accepted) {
-    if (!check.denied) check.is_unproven = false;  // its token may end before the servers are back
+    // Its token may end before the servers are back.
+    if (check.standing == Standing::kUnproven && !check.denied) check.standing = Standing::kPending;
     mark_dirty(unit, id, check);
   } else if (!check.record && !check.dirty) {
     unit.checks.erase(id);
@@ -365,7 +388,7 @@ void LocalState::reconcile_check(const HealthCheck& remote, std::uint64_t since)
   }
   auto& [id, check] = *found;
   check.seen = reconciliation_;
-  check.in_catalog |= !check.has_new_token;
+  if (check.standing == Standing::kPending) check.standing = Standing::kAccepted;
   if (check.version > since || check.dirty || !check.record) return;
   const bool same = deferred_.contains(id) ? same_without_output(*check.record, remote)
                                            : check.record->same_content(remote);
