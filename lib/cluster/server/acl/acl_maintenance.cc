@@ -113,14 +113,11 @@ std::vector<model::Command> due_acls(const state::Snapshot& snapshot, const AclO
 
 void warn_of_ignored_tokens(const state::Snapshot& snapshot, const AclOptions& options, LogSink& log) {
   if (!options.enabled || bootstraps(snapshot, options)) return;
-  const auto check = [&](const std::string& key, const std::string& secret) {
-    if (secret.empty() || state::find_token_by_secret(snapshot, secret)) return;
-    log.write(Level::kWarn, "agent.server",
-              "acl.tokens." + key +
-                  " is ignored: its token is created only when initial_management first bootstraps the ACL "
-                  "system; remove the key, or create the token with `discoveryd acl token create -secret`");
-  };
-  check("initial_dns", options.initial_dns);
+  if (options.initial_dns.empty() || state::find_token_by_secret(snapshot, options.initial_dns)) return;
+  log.write(Level::kWarn, "agent.server",
+            "acl.tokens.initial_dns is ignored: its token is created only when initial_management first "
+            "bootstraps the ACL "
+            "system; remove the key, or create the token with `discoveryd acl token create -secret`");
 }
 
 }  // namespace discovery::server
