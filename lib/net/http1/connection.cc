@@ -23,6 +23,17 @@ constexpr std::size_t kBodyAtOnce = 64U << 10;
 constexpr std::string_view kContinue = "HTTP/1.1 100 Continue\r\n\r\n";
 constexpr std::string_view kChunkEnd = "\r\n";
 
+constexpr std::string_view kPushedOut =
+    "HTTP/1.1 429 Too Many Requests\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n"
+    "This agent has too many connections or requests without a token, please try again later";
+
+/// What Consul answers to a client with too many connections, and a field for the limit.
+std::string surplus_response(const ServerOptions& options) {
+  return "HTTP/1.1 429 Too Many Requests\r\nContent-Type: text/plain\r\nContent-Length: 80\r\n"
+         "Connection: close\r\nX-Discovery-Limit: limits.http_max_conns_per_client=" +
+         std::to_string(options.max_connections_per_address) + "\r\n\r\n" + kTooManyConnections;
+}
+
 /// Status line and text for a head that is no request, as Go's net/http has them.
 struct Refusal {
   std::string_view status;
@@ -64,25 +75,37 @@ bool is_other_protocol(std::string_view start) {
 
 }  // namespace
 
-Connection::Connection(ServerState& server, std::unique_ptr<env::Stream> stream, std::string address)
-    : server_(&server), stream_(std::move(stream)), address_(std::move(address)) {
-  server_->joined(*this, address_);
-}
+Connection::Connection(ServerState& server, std::unique_ptr<env::Stream> stream)
+    : server_(&server),
+      stream_(std::move(stream)),
+      address_(stream_->remote().is_unix() ? "" : stream_->remote().address) {}
 
 Connection::~Connection() = default;
 
-void Connection::serve(ServerState& server, std::unique_ptr<env::Stream> stream, std::string address) {
-  (new Connection(server, std::move(stream), std::move(address)))->await_request();
+void Connection::serve(ServerState& server, std::unique_ptr<env::Stream> stream, bool surplus) {
+  auto* connection = new Connection(server, std::move(stream));
+  server.joined(*connection, connection->address_, surplus) ? connection->await_request()
+                                                            : connection->refuse_surplus();
 }
 
-void Connection::refuse(ServerState& server, std::unique_ptr<env::Stream> stream, std::string_view answer) {
-  auto* connection = new Connection(server, std::move(stream), {});
-  connection->keep_alive_ = false;
-  connection->refused_ = true;
-  connection->phase_ = Phase::kAnswering;
-  connection->out_ = answer;
-  connection->write_out({}, {});
-  server.refuses(connection->load_link_);
+void Connection::refuse_surplus() {
+  out_ = surplus_response(server_->options);
+  forget_request();
+  keep_alive_ = false;
+  phase_ = Phase::kAnswering;
+  write_out({}, {});
+}
+
+void Connection::push_out() {
+  const bool awaits_response = phase_ == Phase::kBody || phase_ == Phase::kHandling ||
+                               (phase_ == Phase::kHead && surplus_ && !has_share_);
+  if (awaits_response && !writing_) {
+    out_ = surplus_ ? surplus_response(server_->options) : std::string(kPushedOut);
+    const std::string_view pieces[] = {out_};
+    stream_->write(pieces, [](const Status&) {});
+    stream_->close();  // sends what the socket takes at once
+  }
+  cut();
 }
 
 // --- reading
@@ -171,7 +194,7 @@ void Connection::await_request() {
   scanner_ = {};
   if (!in_.empty()) return read_head();
   wait_for(end_listeners_.any() ? Wait::kNothing : Wait::kRequest);
-  end_listeners_.any() ? expendable_link_.unlink() : server_->expendable.push_back(expendable_link_);
+  end_listeners_.any() ? server_->protect(*this) : server_->expose(*this);
   in_.release(server_->buffers);
   note_memory();
   read();
@@ -298,6 +321,7 @@ void Connection::decode_body() {
   if (incoming.request.body.size() >= Upload::kPieceBytes && !reading_ &&
       server_->handler.streams_body(incoming.request))
     return begin_upload();
+  if (!protected_) server_->expose(*this);  // behind the connections that make no progress
   wait_for(Wait::kBody);
   make_room_for_body();
   note_memory();
@@ -340,6 +364,8 @@ void Connection::make_room_for_body() {
 
 void Connection::dispatch() {
   Request& request = incoming_->request;
+  has_share_ = !server_->handler.is_anonymous(request);
+  if (!server_->admits(*this, has_share_)) return refuse_surplus();
   ++server_->counters.requests;
   ++server_->counters.waiting;
   if (request.body_too_large) ++server_->counters.bodies_too_large;
@@ -351,11 +377,10 @@ void Connection::dispatch() {
   keep_alive_ = request.keep_alive && !request.body_too_large && !request.body_continues;
   try {
     Responder responder(*this);
-    has_share_ = !server_->handler.is_anonymous(request);
     if (!has_share_) {
       anonymous_ = server_->admit_anonymous(anonymous_link_);
     } else {
-      expendable_link_.unlink();
+      server_->protect(*this);
     }
     server_->handler.handle(request, std::move(responder));
   } catch (const std::bad_alloc&) {  // its Responder has answered as it went
@@ -452,7 +477,6 @@ void Connection::write_slice() {
   if (!slice.empty()) pieces[count++] = slice;
   if (body_sent_ + slice.size() == body_.size() && !tail_.empty()) pieces[count++] = tail_;
   body_sent_ += slice.size();
-  if (has_share_) served_at_ = server_->now;
   if (out_link_.linked()) {
     server_->sends_on(out_link_);
     slice_begun_ = server_->now;

@@ -21,14 +21,13 @@ namespace discovery::http1 {
 /// connection has no buffer, and likewise while it waits for a request: only a read of a few bytes.
 class Connection final : public Exchange, public Supervised {
  public:
-  /// Serves the requests that come. `address`: in whose count of connections this one is; empty for none.
-  static void serve(ServerState& server, std::unique_ptr<env::Stream> stream, std::string address);
-  /// Sends a ready answer without waiting for a request, and ends.
-  static void refuse(ServerState& server, std::unique_ptr<env::Stream> stream, std::string_view answer);
+  /// Serves the requests that come. `surplus`: it is beyond the limit of its address.
+  static void serve(ServerState& server, std::unique_ptr<env::Stream> stream, bool surplus);
 
   void time_out() override;
   void end_if_idle() override;
   void cut() override;
+  void push_out() override;
   void detach() override;
 
   void send(Response&& response) override;
@@ -58,7 +57,7 @@ class Connection final : public Exchange, public Supervised {
     std::array<char, std::size_t{64} << 10> buffer{};
   };
 
-  Connection(ServerState& server, std::unique_ptr<env::Stream> stream, std::string address);
+  Connection(ServerState& server, std::unique_ptr<env::Stream> stream);
   ~Connection() override;
 
   // Reading.
@@ -73,6 +72,7 @@ class Connection final : public Exchange, public Supervised {
   void parse_head(std::size_t size);
   void reject(HeadError error);
   void reject(std::string_view status, std::string_view text);
+  void refuse_surplus();
   void receive_body();
   void continue_body();
   void decode_body();
@@ -128,7 +128,6 @@ class Connection final : public Exchange, public Supervised {
   bool chunked_ = false;        // the stream's pieces become chunks
   bool piece_waits_ = false;    // for the write that is under way
   bool end_waits_ = false;      // likewise
-  bool refused_ = false;        // it is told why, and that is all
 
   ReadBuffer in_;
   HeadScanner scanner_;

@@ -19,7 +19,7 @@ bool Connection::end_waiting() {
   if (streamed_) (void)streamed_->upload.take_reader();
   end_anonymous();
   if (server_ != nullptr) --server_->counters.waiting;
-  if (stream_ && !end_listeners_.any()) server_->expendable.push_back(expendable_link_);
+  if (stream_ && !end_listeners_.any()) server_->expose(*this);
   if (stream_) return true;
   delete this;
   return false;
@@ -29,13 +29,11 @@ void Connection::close() {
   stream_.reset();
   end_listeners_.notify(*server_);
   wait_link_.unlink();
-  expendable_link_.unlink();
   end_anonymous();
   forget_request();
   forget_body();
   in_.release(server_->buffers);
   note_memory();
-  if (refused_) server_->refused(load_link_);
   server_->left(*this, address_);
   if (responder_out_) {
     server_->orphans.push_back(all_link_);  // to be detached with the others when the server goes

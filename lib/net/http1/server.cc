@@ -1,7 +1,6 @@
 #include "lib/net/http1/server.h"
 
 #include <list>
-#include <string>
 #include <utility>
 #include <vector>
 
@@ -9,21 +8,11 @@
 #include "lib/net/http1/server_state.h"
 
 namespace discovery::http1 {
-namespace {
-
-/// What Consul answers to a client with too many connections, and a field for the limit.
-constexpr std::string_view kTooManyConnectionsHead =
-    "HTTP/1.1 429 Too Many Requests\r\n"
-    "Content-Type: text/plain\r\n"
-    "Content-Length: 80\r\n"
-    "Connection: close\r\n"
-    "X-Discovery-Limit: limits.http_max_conns_per_client=";
-
-}  // namespace
 
 ServerCounters& ServerCounters::operator+=(const ServerCounters& other) {
   open += other.open;
   waiting += other.waiting;
+  expendable += other.expendable;
   accepted += other.accepted;
   requests += other.requests;
   refused_total += other.refused_total;
@@ -77,23 +66,13 @@ class Server::Impl {
 
   void accept(Arrival arrival) {
     ++state_.counters.accepted;
-    // Callers with and without credentials often share an address, such as that of loopback or of a proxy.
-    const bool displaces = arrival.reservation.refused() && expects_credentials();
-    const std::string address = displaces ? arrival.stream->remote().address : "";
-    if (displaces && state_.push_out_from(address)) reserve_again(arrival);
-    const bool can_wait = awaiting_room_.size() < kMaxAwaitingRoom;
-    const bool awaits_address = displaces && can_wait && arrival.reservation.refused();
-    if (!awaits_address && try_admit(arrival)) return;
-    if (!can_wait) {
+    if (try_admit(arrival)) return;
+    if (awaiting_room_.size() >= kMaxAwaitingRoom) {
       ++state_.counters.refused_total;
       return;
     }
     const auto waiting = awaiting_room_.insert(awaiting_room_.end(), std::move(arrival));
-    const auto make_room = [awaits_address, address](ServerState& other) {
-      return awaits_address ? other.push_out_from(address) : other.push_out_idle();
-    };
-    state_.ask_others(make_room, [this, waiting, awaits_address] {
-      if (awaits_address) reserve_again(*waiting);
+    state_.ask_others(&ServerState::push_out_idle, [this, waiting] {
       if (!try_admit(*waiting)) ++state_.counters.refused_total;
       awaiting_room_.erase(waiting);
     });
@@ -114,16 +93,6 @@ class Server::Impl {
   }
 
  private:
-  bool expects_credentials() {
-    Request bare{.method = "GET", .target = "/"};
-    return state_.handler.is_anonymous(bare);
-  }
-
-  void reserve_again(Arrival& arrival) {
-    arrival.reservation =
-        state_.group.reserve(arrival.stream->remote(), state_.options.max_connections_per_address);
-  }
-
   bool try_admit(Arrival& arrival) {
     if (state_.closing) return false;
     while (!state_.group.open_connection(state_.options.max_connections)) {
@@ -135,22 +104,15 @@ class Server::Impl {
 
   void begin(std::unique_ptr<env::Stream> stream, ServerGroup::Reservation reservation,
              const AlternateProtocol& alternate) {
-    ServerCounters& counters = state_.counters;
-    if (counters.open == 0) {
+    if (state_.counters.open == 0) {
       state_.refresh();
       tick_later();
     }
-    const bool refused = reservation.refused();
-    std::string address = ServerGroup::commit(std::move(reservation));
-    if (refused) ++counters.refused_per_address;
+    const bool surplus = reservation.refused();
+    ServerGroup::commit(std::move(reservation));
     if (alternate.is_spoken_on != nullptr && alternate.is_spoken_on(*stream))
-      return alternate.serve(state_, std::move(stream), refused);
-    if (refused)
-      return Connection::refuse(state_, std::move(stream),
-                                std::string(kTooManyConnectionsHead) +
-                                    std::to_string(state_.options.max_connections_per_address) + "\r\n\r\n" +
-                                    kTooManyConnections);
-    Connection::serve(state_, std::move(stream), std::move(address));
+      return alternate.serve(state_, std::move(stream), surplus);
+    Connection::serve(state_, std::move(stream), surplus);
   }
 
   void tick_later() {
@@ -189,6 +151,7 @@ void Server::accept(std::unique_ptr<env::Stream> stream, ServerGroup::Reservatio
                     const AlternateProtocol& alternate) {
   impl_->accept({std::move(stream), std::move(reservation), alternate});
 }
+void Server::push_out() { impl_->state().push_out_idle(); }
 void Server::set_options(const ServerOptions& options) { impl_->state().options = options; }
 void Server::shutdown(Duration grace, UniqueFunction<void()> done) {
   impl_->shutdown(grace, std::move(done));

@@ -27,8 +27,9 @@ struct ServerOptions {
   /// Unanswered ones; for one more, the oldest on its loop is cut off. Half of the smallest limit on blocking
   /// queries behind the server.
   std::size_t max_anonymous_requests = 8192;
-  std::size_t max_connections_per_address =
-      200;  ///< Consul's limits.http_max_conns_per_client; 0 is no limit
+  /// Consul's limits.http_max_conns_per_client; 0 is no limit. If the handler expects credentials, a surplus
+  /// connection serves requests that have them, until such requests occupy this many connections.
+  std::size_t max_connections_per_address = 200;
   std::size_t max_header_bytes = (1U << 20) + 4096;  ///< of one request's line and fields; over it 431
   /// What is read, and thrown away, of a refused body, within ServerState::kLingerTimeout in all. Beyond it
   /// the connection ends with bytes unread, which keeps the answer from a client that sends all before it
@@ -40,7 +41,7 @@ struct ServerOptions {
   /// What all large answers that are going out may take; those that several get count once. For one more,
   /// those go whose clients are slow (kSlowSlice); if that is not enough, it is 503 instead.
   std::size_t max_outgoing_bytes = 256U << 20;
-  std::size_t max_refusals = 64;  ///< connections that hear why they are refused; the oldest of them goes
+  std::size_t max_refusals = 64;  ///< surplus connections that are not being served; the oldest goes
   Duration header_timeout = std::chrono::seconds(10);  ///< from a request's first byte to its last field
   Duration body_timeout = std::chrono::seconds(30);    ///< between two pieces of a request's body
   Duration idle_timeout = std::chrono::seconds(120);   ///< between two requests, and before the first
@@ -49,8 +50,9 @@ struct ServerOptions {
 
 /// What a server has seen. Gauges go up and down, the others only up.
 struct ServerCounters {
-  base::Counter open;     ///< gauge: connections
-  base::Counter waiting;  ///< gauge: requests that a handler has not yet answered
+  base::Counter open;        ///< gauge: connections
+  base::Counter waiting;     ///< gauge: requests that a handler has not yet answered
+  base::Counter expendable;  ///< gauge: connections that Server::push_out() may close
   base::Counter accepted;
   base::Counter requests;             ///< handed to the handler
   base::Counter refused_total;        ///< over max_connections, and no other one was idle
@@ -77,8 +79,8 @@ class ServerState;
 /// Another version of HTTP, served with the same handler, limits and counters.
 struct AlternateProtocol {
   bool (*is_spoken_on)(const env::Stream& stream) = nullptr;
-  /// Takes over a connection. `refused`: its client has too many, and gets 429.
-  void (*serve)(ServerState& server, std::unique_ptr<env::Stream> stream, bool refused) = nullptr;
+  /// Takes over a connection. `surplus`: it is beyond the limit of its address.
+  void (*serve)(ServerState& server, std::unique_ptr<env::Stream> stream, bool surplus) = nullptr;
 };
 
 /// Serves requests on any number of listeners. Keep-alive, pipelining (one request at a time, answers in
@@ -95,9 +97,12 @@ class Server {
 
   /// Serves the connections of a listener as well.
   void serve(std::unique_ptr<env::Listener> listener, const AlternateProtocol& alternate = {});
-  /// Serves one connection, or answers 429 if its reservation was refused.
+  /// Serves one connection, which is surplus if its reservation was refused.
   void accept(std::unique_ptr<env::Stream> stream, ServerGroup::Reservation reservation,
               const AlternateProtocol& alternate = {});
+
+  /// Closes a connection as if max_connections were reached.
+  void push_out();
 
   /// Changes the limits, for connections and requests to come.
   void set_options(const ServerOptions& options);

@@ -38,16 +38,26 @@ ServerGroup::Reservation ServerGroup::reserve(const env::Endpoint& client, std::
   return reservation;
 }
 
-std::string ServerGroup::commit(Reservation reservation) {
-  reservation.address_.get_deleter().group = nullptr;
-  return reservation.refused() ? "" : *reservation.address_;
-}
+void ServerGroup::commit(Reservation reservation) { reservation.address_.get_deleter().group = nullptr; }
 
 void ServerGroup::release(const std::string& address) {
   if (address.empty()) return;
   const std::lock_guard lock(mutex_);
   const auto found = per_address_.find(address);
   if (--found->second == 0) per_address_.erase(found);
+}
+
+ServerGroup::Origin& ServerGroup::join(const std::string& address) {
+  const std::lock_guard lock(mutex_);
+  Origin& origin = origins_[address];
+  ++origin.connections;
+  return origin;
+}
+
+void ServerGroup::leave(const std::string& address) {
+  const std::lock_guard lock(mutex_);
+  const auto found = origins_.find(address);
+  if (--found->second.connections == 0) origins_.erase(found);
 }
 
 bool ServerGroup::open_connection(std::size_t limit) {

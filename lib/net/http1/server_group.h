@@ -51,9 +51,18 @@ class ServerGroup {
 
   /// Refused if the client has `limit` connections; 0 is no limit. Unix sockets are never refused.
   Reservation reserve(const env::Endpoint& client, std::size_t limit);
-  /// Returns the address, which counts until release().
-  static std::string commit(Reservation reservation);
+  /// The address then counts until release().
+  static void commit(Reservation reservation);
   void release(const std::string& address);
+
+  /// What the connections from one address have in common, including those beyond its limit.
+  struct Origin {
+    std::size_t connections = 0;                ///< guarded by the group's mutex
+    std::atomic<std::size_t> credentialed = 0;  ///< those on which a caller with credentials waits
+  };
+  /// The result is valid until the matching leave().
+  Origin& join(const std::string& address);
+  void leave(const std::string& address);
 
   /// Counts a connection, unless there are `limit`.
   bool open_connection(std::size_t limit);
@@ -89,6 +98,7 @@ class ServerGroup {
   std::mutex mutex_;  // guards what follows
   std::vector<ServerState*> servers_;
   std::unordered_map<std::string, std::size_t> per_address_;
+  std::unordered_map<std::string, Origin> origins_;
   std::list<Upload> uploads_;  // oldest first
   std::unordered_map<const Supervised*, std::list<Upload>::iterator> upload_of_;
   std::unordered_map<const char*, std::size_t> senders_;

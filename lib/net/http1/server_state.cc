@@ -70,54 +70,67 @@ Duration ServerState::timeout_of(Wait what) const noexcept {
   return {};
 }
 
-void ServerState::joined(Supervised& connection, const std::string& address) {
-  if (!address.empty()) by_address_[address].push_back(connection.address_link_);
-  connection.served_at_ = now;
+bool ServerState::joined(Supervised& connection, const std::string& address, bool surplus) {
+  Request bare{.method = "GET", .target = "/"};
+  if (!address.empty() && handler.is_anonymous(bare)) connection.origin_ = &group.join(address);
+  connection.surplus_ = surplus;
   connections.push_back(connection.all_link_);
   ++counters.open;
+  if (surplus && surplus_count_ >= options.max_refusals && !surplus_.empty()) surplus_.front()->push_out();
+  expose(connection);
+  return connection.origin_ != nullptr || admits(connection, false);
 }
 
 void ServerState::left(Supervised& connection, const std::string& address) {
   connection.all_link_.unlink();
-  connection.address_link_.unlink();
-  if (const auto others = by_address_.find(address); others != by_address_.end() && others->second.empty())
-    by_address_.erase(others);
+  unlist(connection);
   --counters.open;
-  group.release(address);
+  if (std::exchange(connection.origin_, nullptr) != nullptr) group.leave(address);
+  if (!connection.surplus_) group.release(address);
   group.close_connection();
   if (counters.open == 0) report_empty();
 }
 
-void ServerState::refuses(base::ListLink<Supervised>& link) {
-  refused_.push_back(link);
-  if (++refused_count_ > options.max_refusals) refused_.front()->cut();
+bool ServerState::admits(const Supervised& connection, bool has_credentials) {
+  if (!connection.surplus_ || connection.protected_) return true;
+  if (has_credentials && connection.origin_->credentialed < options.max_connections_per_address) return true;
+  ++counters.refused_per_address;
+  return false;
 }
 
-void ServerState::refused(base::ListLink<Supervised>& link) {
-  link.unlink();
-  --refused_count_;
+void ServerState::protect(Supervised& connection) {
+  if (connection.protected_) return;
+  unlist(connection);
+  connection.protected_ = true;
+  if (connection.origin_ != nullptr) ++connection.origin_->credentialed;
+}
+
+void ServerState::expose(Supervised& connection) {
+  unlist(connection);
+  expendable_.push_back(connection.expendable_link_);
+  ++counters.expendable;
+  if (!connection.surplus_) return;
+  surplus_.push_back(connection.load_link_);
+  ++surplus_count_;
+}
+
+void ServerState::unlist(Supervised& connection) {
+  if (std::exchange(connection.protected_, false) && connection.origin_ != nullptr)
+    --connection.origin_->credentialed;
+  if (connection.expendable_link_.linked()) --counters.expendable;
+  if (connection.load_link_.linked()) --surplus_count_;
+  connection.expendable_link_.unlink();
+  connection.load_link_.unlink();
 }
 
 bool ServerState::push_out_idle() {
   Supervised* idle = waits[static_cast<std::size_t>(Wait::kRequest)].front();
   if (idle == nullptr || idle->deadline() - options.idle_timeout + kRequestGrace > now)
-    idle = expendable.front();
+    idle = expendable_.front();
   if (idle == nullptr) return false;
   ++counters.pushed_out;
-  idle->cut();
+  idle->push_out();
   return true;
-}
-
-bool ServerState::push_out_from(const std::string& address) {
-  const auto all = by_address_.find(address);
-  if (all == by_address_.end()) return false;
-  for (Supervised* one = all->second.front(); one != nullptr; one = all->second.next(one->address_link_)) {
-    if (!one->expendable_link_.linked() || one->served_at_ + kRequestGrace > now) continue;
-    ++counters.pushed_out;
-    one->cut();
-    return true;
-  }
-  return false;
 }
 
 ServerGroup::Counted ServerState::admit_anonymous(base::ListLink<Supervised>& link) {
@@ -127,7 +140,7 @@ ServerGroup::Counted ServerState::admit_anonymous(base::ListLink<Supervised>& li
       oldest != nullptr && group.anonymous_requests() > options.max_anonymous_requests) {
     ++counters.pushed_out;
     oldest->end_anonymous();
-    oldest->cut();
+    oldest->push_out();
   }
   anonymous_.push_back(link);
   return counted;

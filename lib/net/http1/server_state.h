@@ -7,7 +7,6 @@
 #include <memory>
 #include <string>
 #include <string_view>
-#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -74,16 +73,17 @@ class ServerState {
   void wait_for(Wait what, base::ListLink<Supervised>& link, Duration& deadline);
   Duration timeout_of(Wait what) const noexcept;
 
-  /// A connection begins and ends. `address` is empty if it counts for none.
-  void joined(Supervised& connection, const std::string& address);
+  /// A connection begins and ends. `address` is empty for a Unix socket. False: it can only be refused.
+  bool joined(Supervised& connection, const std::string& address, bool surplus);
   void left(Supervised& connection, const std::string& address);
-  /// A connection waits for a client that is not served: to hear why, but not for long if there are many.
-  void refuses(base::ListLink<Supervised>& link);
-  void refused(base::ListLink<Supervised>& link);
+  /// Whether the limit of its address lets `connection` serve a request.
+  bool admits(const Supervised& connection, bool has_credentials);
+  /// A caller with credentials waits on `connection`, so it does not give way to others.
+  void protect(Supervised& connection);
+  /// Makes it expendable, as the last to give way.
+  void expose(Supervised& connection);
   /// Ends the connection that has been idle for longest, or else an expendable one. False if there is none.
   bool push_out_idle();
-  /// Ends the oldest expendable connection from `address` that has not just served a caller with credentials.
-  bool push_out_from(const std::string& address);
 
   /// Counts an anonymous request, after making room for it.
   ServerGroup::Counted admit_anonymous(base::ListLink<Supervised>& link);
@@ -126,8 +126,6 @@ class ServerState {
   std::string date;
   Duration now{};
   base::IntrusiveList<Supervised> connections;
-  /// Connections on which no caller with credentials waits for a handler, the longest first.
-  base::IntrusiveList<Supervised> expendable;
   base::IntrusiveList<Supervised> orphans;                    // closed, but a Responder still leads to them
   std::array<base::IntrusiveList<Supervised>, kWaits> waits;  ///< each in the order of its deadlines
   std::array<char, 65536> discarded;                          ///< where bytes go that nobody wants
@@ -139,6 +137,8 @@ class ServerState {
   static constexpr Duration kSlowSlice = std::chrono::seconds(1);
 
  private:
+  /// Undoes protect() or expose().
+  void unlist(Supervised& connection);
   void make_room_for_incoming(const Supervised* spared);
   bool cut_slow_download(bool has_share);
   void pass_on(ServerState& origin, std::function<bool(ServerState&)> attempt, UniqueFunction<void()> done);
@@ -155,9 +155,9 @@ class ServerState {
   std::vector<std::unique_ptr<Incoming>> incoming_;
   std::size_t kept_bodies_ = 0;  // the memory of bodies in incoming_
   std::vector<std::string> outputs_;
-  base::IntrusiveList<Supervised> refused_;
-  std::unordered_map<std::string, base::IntrusiveList<Supervised>> by_address_;
-  std::size_t refused_count_ = 0;
+  base::IntrusiveList<Supervised> expendable_;  // the first gives way first
+  base::IntrusiveList<Supervised> surplus_;     // those of them that are beyond the limit of their address
+  std::size_t surplus_count_ = 0;
   base::IntrusiveList<Supervised> anonymous_;  // the oldest request first
   base::IntrusiveList<Supervised> outgoing_;   // in the order in which their present slices began
   std::unique_ptr<env::Timer> room_;

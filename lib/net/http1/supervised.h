@@ -19,6 +19,8 @@ class Supervised {
   virtual void end_if_idle() = 0;
   /// Ends it at once.
   virtual void cut() = 0;
+  /// As cut(), to make room for others. Tells the client why, if that takes no waiting.
+  virtual void push_out() { cut(); }
   /// The server is being destroyed: as cut(), but without callbacks.
   virtual void detach() = 0;
 
@@ -40,15 +42,16 @@ class Supervised {
 
   base::ListLink<Supervised> all_link_{this};
   base::ListLink<Supervised> wait_link_{this};
-  base::ListLink<Supervised> load_link_{this};        ///< while it is refused
+  base::ListLink<Supervised> load_link_{this};        ///< while it is surplus and not protected
   base::ListLink<Supervised> out_link_{this};         ///< while it sends a large response
-  base::ListLink<Supervised> expendable_link_{this};  ///< see ServerState::expendable
+  base::ListLink<Supervised> expendable_link_{this};  ///< see ServerState::expose()
   base::ListLink<Supervised> anonymous_link_{this};
-  base::ListLink<Supervised> address_link_{this};
-  ServerGroup::Counted anonymous_;  ///< while a handler has its request, if that is anonymous
+  ServerGroup::Origin* origin_ = nullptr;  ///< null unless the handler expects credentials
+  ServerGroup::Counted anonymous_;         ///< while a handler has its request, if that is anonymous
   Duration deadline_{};
   Duration slice_begun_{};
-  Duration served_at_{};    ///< when the connection was opened, or last sent with `has_share_`
+  bool surplus_ = false;    ///< the connection is beyond the limit of its address
+  bool protected_ = false;  ///< see ServerState::protect()
   bool has_share_ = false;  ///< its latest request has credentials, and was not refused
   std::size_t held_ = 0;    ///< its share of ServerCounters::incoming_bytes
 };

@@ -64,10 +64,9 @@ class HandlerExchange;
 /// Deletes itself when the connection ends.
 class HandlerConnection final : public http1::Supervised, private ServerSession::Owner {
  public:
-  HandlerConnection(http1::ServerState& server, std::unique_ptr<env::Stream> stream, bool refused)
+  HandlerConnection(http1::ServerState& server, std::unique_ptr<env::Stream> stream)
       : server_(server),
         remote_(stream->remote()),
-        refused_(refused),
         session_(server.env, std::move(stream),
                  {.max_streams = kMaxHandlerStreams,
                   .max_head_bytes = server.options.max_header_bytes,
@@ -76,11 +75,9 @@ class HandlerConnection final : public http1::Supervised, private ServerSession:
                   .head_timeout = server.options.header_timeout},
                  *this) {}
 
-  void start() {
-    server_.joined(*this, counted_address());
-    if (!refused_) return update_idle_timeout();
-    await_close();
-    server_.refuses(load_link_);
+  void start(bool surplus) {
+    refused_ = !server_.joined(*this, counted_address(), surplus);
+    refused_ ? await_close() : update_idle_timeout();
   }
 
   void time_out() override {
@@ -106,16 +103,16 @@ class HandlerConnection final : public http1::Supervised, private ServerSession:
     if (!refused_) server_.holds(*this, held_, bytes > http1::BufferPool::kSize ? bytes : 0);
   }
 
-  std::string counted_address() const { return refused_ || remote_.is_unix() ? "" : remote_.address; }
+  std::string counted_address() const { return remote_.is_unix() ? "" : remote_.address; }
   void await_close() {
     closing_ = true;
     server_.wait_for(Wait::kLinger, wait_link_, deadline_);
   }
   void update_idle_timeout() {
     if (credentialed_ > 0 || end_listeners_.any()) {
-      expendable_link_.unlink();
-    } else if (!expendable_link_.linked()) {
-      server_.expendable.push_back(expendable_link_);
+      server_.protect(*this);
+    } else if (protected_) {
+      server_.expose(*this);
     }
     if (closing_) return;
     const bool idle = exchanges_.empty() && !end_listeners_.any();
@@ -124,7 +121,7 @@ class HandlerConnection final : public http1::Supervised, private ServerSession:
 
   http1::ServerState& server_;
   const env::Endpoint remote_;
-  const bool refused_;
+  bool refused_ = false;
   bool closing_ = false;
   std::size_t allowance_used_ = 0;
   std::size_t credentialed_ = 0;  // exchanges
@@ -145,10 +142,7 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
 
   void on_head(RequestHead head) {
     head_only_ = head.method == "HEAD";
-    if (connection_->refused_) {
-      session().drain();
-      return respond(http1::text_response(429, http1::kTooManyConnections));
-    }
+    if (connection_->refused_) return refuse_surplus();
     if (head.too_large || head.fields.size() > http1::kMaxFields) return reject(431);
     if (head.path.empty()) return reject(400);  // CONNECT
     request_ = std::make_unique<ReceivedRequest>(std::move(head), connection_->remote_);
@@ -194,6 +188,8 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
     if (!request_) return;
     const std::unique_ptr<ReceivedRequest> request = take_request();
     http1::ServerState& server = *server_;
+    if (connection_->surplus_ && !server.admits(*connection_, !server.handler.is_anonymous(request->message)))
+      return refuse_surplus();
     ++server.counters.requests;
     ++server.counters.waiting;
     has_responder_ = true;
@@ -311,8 +307,10 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
   ServerSession& session() { return connection_->session_; }
   void wait_for(Wait what) { server_->wait_for(what, wait_link_, deadline_); }
 
-  void note_served() {
-    if (has_share_ && connection_ != nullptr) connection_->served_at_ = server_->now;
+  void refuse_surplus() {
+    upload_.reset();
+    session().drain();
+    respond(http1::text_response(429, http1::kTooManyConnections));
   }
 
   void set_credentialed(bool credentialed) {
@@ -392,7 +390,6 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
   void respond(http1::Response response) {
     wait_for(Wait::kWrite);
     if (http1::is_refusal(response.status)) has_share_ = false;
-    note_served();
     const auto within_allowance = [&] {
       return connection_->allowance_used_ + response.body.size() <= kResponseAllowanceBytes;
     };
@@ -446,7 +443,6 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
     if (complete_ && body_sent_ == body_.size() && next_piece_.empty()) session().finish(id_);
     wait_for(sending_ || complete_ ? Wait::kWrite : Wait::kNothing);
     if (!out_link_.linked()) return;
-    note_served();
     server_->sends_on(out_link_);
     slice_begun_ = server_->now;
   }
@@ -536,7 +532,7 @@ void HandlerConnection::cut() {
     exchange->on_closed();
   }
   end_listeners_.notify(server_);
-  refused_ ? server_.refused(load_link_) : server_.holds(*this, held_, 0);
+  server_.holds(*this, held_, 0);
   server_.left(*this, counted_address());
   delete this;
 }
@@ -552,8 +548,8 @@ void HandlerConnection::detach() {
 
 }  // namespace
 
-void serve_handler(http1::ServerState& server, std::unique_ptr<env::Stream> stream, bool refused) {
-  (new HandlerConnection(server, std::move(stream), refused))->start();
+void serve_handler(http1::ServerState& server, std::unique_ptr<env::Stream> stream, bool surplus) {
+  (new HandlerConnection(server, std::move(stream)))->start(surplus);
 }
 
 }  // namespace discovery::http2

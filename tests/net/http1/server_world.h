@@ -49,6 +49,7 @@ class TestHandler final : public Handler {
     return limit;
   }
   bool streams_body(const Request& head) override { return head.target == "/streamed"; }
+  bool is_anonymous(Request& request) override { return expects_token && request.header("token").empty(); }
   void handle(Request& request, Responder responder) override {
     SeenRequest seen;
     seen.method = request.method;
@@ -70,6 +71,7 @@ class TestHandler final : public Handler {
   }
 
   std::uint64_t limit = 1000;
+  bool expects_token = false;
   bool limit_fails = false;
   bool body_empty_at_limit = false;
   std::vector<SeenRequest> requests;

@@ -172,6 +172,24 @@ TEST_CASE("both HTTP versions share the connection limit", "[http2]") {
   CHECK(it.counters().open == 1);
 }
 
+TEST_CASE("a surplus connection serves only credentials, up to their own limit", "[http2]") {
+  Multiplexed it({.max_connections_per_address = 1});
+  it.handler.expects_token = true;
+  DuplexClient anonymous(it.clients, it.address), first(it.clients, it.address),
+      second(it.clients, it.address);
+  auto& refused = anonymous.open("GET", "/");
+  auto& served = first.open("GET", "/", {{"token", "a"}});
+  it.run();
+  auto& excess = second.open("GET", "/", {{"token", "a"}});
+  it.run();
+  CHECK(it.counters().expendable == 1);
+  it.answer("here");
+  CHECK(refused.fields[":status"] == "429");
+  CHECK(served.received == "here");
+  CHECK(excess.fields[":status"] == "429");
+  CHECK_FALSE(it.client.ended);
+}
+
 TEST_CASE("streams count toward the memory budgets", "[http2]") {
   Multiplexed it({.max_incoming_bytes = 15'000, .max_outgoing_bytes = 1'000'000});
   it.handler.limit = 20'000;
