@@ -129,13 +129,15 @@ ProcessMonitors::ProcessMonitors(env::Env& env, model::Backend& backend) : env_(
 
 ProcessMonitors::~ProcessMonitors() = default;
 
+bool ProcessMonitors::is_crowded() const { return monitors_.size() >= kMaxProcessMonitors / 4; }
+
 void ProcessMonitors::add(Spec spec, Done done) {
   const auto current = monitors_.find(spec.session);
   if (current != monitors_.end() && current->second->prolong(spec)) return done({});
   const std::string name = unverified_name(spec.session);
   if (monitors_.contains(name))
     return done({Code::kUnavailable, "an earlier request for this session is still being verified"});
-  if (current == monitors_.end() && monitors_.size() >= kMaxProcessMonitors)
+  if (current == monitors_.end() && monitors_.size() >= acl::limit_for(spec.share, kMaxProcessMonitors))
     return done({Code::kResourceExhausted, "Too many processes are monitored"});
   std::unique_ptr<Monitor>& monitor = monitors_[name];
   monitor = std::make_unique<Monitor>(*this, std::move(spec));

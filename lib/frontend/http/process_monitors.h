@@ -16,6 +16,7 @@
 #include <discovery/types.h>
 
 #include "lib/foundation/env/env.h"
+#include "lib/model/acl/share.h"
 #include "lib/model/backend.h"
 
 namespace discovery::http {
@@ -29,6 +30,7 @@ class ProcessMonitors {
     std::string proof{};  ///< the reply that the port must give
     std::string key{};    ///< is released before the session ends, so without its lock delay; may be empty
     Call call{};
+    acl::Share share = acl::Share::kOpenHalf;
   };
   using Done = UniqueFunction<void(Status)>;
 
@@ -41,6 +43,8 @@ class ProcessMonitors {
   /// kUnavailable: the port has not given the proof. kResourceExhausted: there are too many monitors.
   /// REQUIRES: `spec.call` may destroy the session.
   void add(Spec spec, Done done);
+  /// Whether a caller's share may matter by the time its session is renewed.
+  bool is_crowded() const;
 
  private:
   class Monitor;

@@ -149,6 +149,8 @@ void start_monitor(Context& context, const std::string& peer, ProcessMonitors::S
   });
 }
 
+bool are_monitors_crowded(const Context& context) { return context.process_monitors.is_crowded(); }
+
 /// PUT /v1/session/monitor/:id: renews one, and ends it when its process on this host exits.
 void session_monitor(Request& request, Reply reply) {
   constexpr std::size_t kMinProof = 16, kMaxProof = 64;
@@ -160,7 +162,8 @@ void session_monitor(Request& request, Reply reply) {
   ProcessMonitors::Spec spec{.port = static_cast<std::uint16_t>(*port),
                              .proof = std::string(request.params.get("proof")),
                              .key = std::string(request.params.get("key")),
-                             .call = request.call()};
+                             .call = request.call(),
+                             .share = request.share};
   if (spec.proof.size() < kMinProof || spec.proof.size() > kMaxProof)
     return std::move(reply).text(400, "proof must have 16 to 64 characters");
   // The renewal checks the permission that destroying the session needs.
@@ -200,10 +203,13 @@ void session_node(Request& request, Reply reply) {
 }
 
 constexpr Route kSessionRoutes[] = {
-    {"/v1/session/create", kPut, session_create},    {"/v1/session/destroy/", kPut, session_destroy},
-    {"/v1/session/info/", kGet, session_info},       {"/v1/session/list", kGet, session_list},
-    {"/v1/session/node/", kGet, session_node},       {"/v1/session/renew/", kPut, session_renew},
-    {"/v1/session/monitor/", kPut, session_monitor},
+    {"/v1/session/create", kPut, session_create},
+    {"/v1/session/destroy/", kPut, session_destroy},
+    {"/v1/session/info/", kGet, session_info},
+    {"/v1/session/list", kGet, session_list},
+    {"/v1/session/node/", kGet, session_node},
+    {"/v1/session/renew/", kPut, session_renew},
+    {"/v1/session/monitor/", kPut, session_monitor, {.is_crowded = are_monitors_crowded}},
 };
 
 }  // namespace
