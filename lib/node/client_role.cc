@@ -100,6 +100,13 @@ class ClientRole final : public Role {
             .on_change = std::bind_front(&ClientRole::use_defaults, this)});
   }
 
+  client::RpcAccounting::TokenUse use_of(const std::string& token) const {
+    const agent::AclTokensConfig& tokens = parts_.config.acl.tokens;
+    return {.acls_enabled = parts_.config.acl.enabled || learned_->acls_enabled,
+            .by_agent = token == agent_token(tokens).secret(),
+            .by_anybody = acl::is_anonymous(token) || token == tokens.default_token || token == tokens.dns};
+  }
+
   void apply_rpc_limit() {
     accounting_.set_limit(parts_.config.limits.rpc_rate, parts_.config.limits.rpc_max_burst);
   }
@@ -123,7 +130,7 @@ class ClientRole final : public Role {
   }
 
   const Parts parts_;
-  client::RpcAccounting accounting_{parts_.metrics};
+  client::RpcAccounting accounting_{parts_.metrics, std::bind_front(&ClientRole::use_of, this)};
   AclMarker acl_marker_{parts_.env};
   const std::shared_ptr<http::LearnedDefaults> learned_ = std::make_shared<http::LearnedDefaults>();
   std::unique_ptr<client::ClientBackend> backend_;

@@ -105,6 +105,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     ReplyDecoder::Format format{};  ///< `read` and `list`, for a large reply
     std::shared_ptr<EditReceiver> edits{};
     std::shared_ptr<std::string> responder{};  ///< if set, receives the address of each server that responds
+    bool verifies_token = false;               ///< it fails with an unknown token
   };
 
   Impl(env::Env& env, Options options) : env_(env), options_(std::move(options)) {
@@ -162,11 +163,12 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
 
   void call(Request request, const Call& how, Done done) {
     if (over_) return done({gone()});
-    if (Status refused = options_.admit ? options_.admit() : Status(); !refused.ok())
+    if (Status refused = options_.admit ? options_.admit(request.method, how.token) : Status(); !refused.ok())
       return done({std::move(refused)});
     const std::uint64_t number = ++last_number_;
     Calling& calling = calls_[number];
     calling.request = std::move(request);
+    if (options_.on_verdict) calling.token = how.token;
     calling.timeout = how.timeout > Duration::zero() ? how.timeout
                       : calling.request.waits > Duration::zero()
                           ? calling.request.waits + calling.request.waits / 16 + kGrace
@@ -209,6 +211,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     if (call_as.datacenter.empty()) call_as.datacenter = model::datacenter_of(command);
     complete(call_as);
     Request request{.method = std::string(method->name), .writes = true};
+    request.verifies_token = !std::holds_alternative<model::AclCommand>(command);
     method->write_arguments(request.arguments, command, call_as);
     request.format.list = method->list;
     request.format.read = [method, losing = losing_of(command)](std::string_view bytes) {
@@ -285,6 +288,8 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     request.for_leader = options_.asks_leader && read.min_index == 0 &&
                          read.consistency != Consistency::kStale &&
                          read.call.datacenter == options_.datacenter;
+    request.verifies_token =
+        !model::serving_of(query).is_public && !std::holds_alternative<model::GetAclRecord>(query);
     method->write_arguments(request.arguments, query, read);
     auto asked = std::make_shared<const model::Query>(std::move(query));
     std::shared_ptr<BlockingCall> blocking;
@@ -441,6 +446,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
  private:
   struct Calling {
     Request request{};
+    std::string token{};  ///< only for Options::on_verdict
     Duration timeout{}, until{}, hold_until{};
     Duration asked{};  ///< when it went to `server`
     std::string server{};
@@ -636,6 +642,11 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     const auto at = calls_.find(number);
     auto ended = calls_.extract(at);
     ended.mapped().stop.reset();
+    if (const Calling& calling = ended.mapped(); !calling.token.empty()) {
+      const bool ok = ending.reply.ok();
+      if (ok ? calling.request.verifies_token : failure_of(ending, false).code() == Code::kUnauthenticated)
+        options_.on_verdict(calling.token, ok);
+    }
     (*ended.mapped().done)(std::move(ending));
   }
 
