@@ -1,30 +1,63 @@
 #include "lib/cluster/rpc/port.h"
 
 #include <algorithm>
+#include <list>
 #include <utility>
 
+#include "lib/foundation/base/intrusive_list.h"
+
 namespace discovery::rpc {
+
+struct Port::Table {
+  struct Address {
+    std::list<Counted*> all;  ///< the oldest first
+    std::map<std::uint16_t, Counted*> by_port;
+    base::IntrusiveList<Counted> expendable;
+  };
+  std::map<std::string, Address> addresses;
+  base::IntrusiveList<Counted> expendable;  ///< quiet for longest first
+  std::size_t count = 0, expendable_count = 0;
+};
 
 /// A connection that counts until it is destroyed or evicted.
 class Port::Counted final : public env::Stream {
  public:
-  Counted(std::unique_ptr<env::Stream> stream, std::shared_ptr<std::size_t> all, std::shared_ptr<Counts> each)
-      : all_(std::move(all)), each_(std::move(each)), stream_(std::move(stream)) {
-    std::list<Counted*>& others = (*each_)[remote().address];
-    place_ = others.insert(others.end(), this);
-    ++*all_;
+  Counted(std::unique_ptr<env::Stream> stream, std::shared_ptr<Table> table)
+      : table_(std::move(table)),
+        stream_(std::move(stream)),
+        address_(&table_->addresses[remote().address]),
+        place_(address_->all.insert(address_->all.end(), this)) {
+    address_->by_port[remote().port] = this;
+    ++table_->count;
   }
   ~Counted() override { uncount(); }
 
+  /// The token that protects it, if any.
+  const std::string& token() const { return token_; }
+  void protect(const std::string& token = {}) {
+    token_ = token;
+    if (link_.linked()) --table_->expendable_count;
+    link_.unlink();
+    address_link_.unlink();
+  }
+  /// Makes it expendable, as the last to give way.
+  void expose() {
+    token_.clear();
+    if (!link_.linked()) ++table_->expendable_count;
+    table_->expendable.push_back(link_);
+    address_->expendable.push_back(address_link_);
+  }
   void evict() {
     uncount();
     close();
   }
 
   void read_some(std::span<char> buffer, ReadDone done) override {
+    if (link_.linked()) expose();
     stream_->read_some(buffer, std::move(done));
   }
   void write(std::span<const std::string_view> pieces, WriteDone done) override {
+    if (link_.linked()) expose();
     stream_->write(pieces, std::move(done));
   }
   void shutdown_send() override { stream_->shutdown_send(); }
@@ -33,18 +66,23 @@ class Port::Counted final : public env::Stream {
 
  private:
   void uncount() {
-    if (!std::exchange(counts_, false)) return;
-    --*all_;
-    const auto at = each_->find(remote().address);
-    at->second.erase(place_);
-    if (at->second.empty()) each_->erase(at);
+    if (address_ == nullptr) return;
+    protect();
+    --table_->count;
+    // A peer may reuse its port before the end of the earlier connection is noticed here.
+    if (const auto at = address_->by_port.find(remote().port);
+        at != address_->by_port.end() && at->second == this)
+      address_->by_port.erase(at);
+    address_->all.erase(place_);
+    if (std::exchange(address_, nullptr)->all.empty()) table_->addresses.erase(remote().address);
   }
 
-  std::list<Counted*>::iterator place_;
-  bool counts_ = true;
-  const std::shared_ptr<std::size_t> all_;
-  const std::shared_ptr<Counts> each_;
+  const std::shared_ptr<Table> table_;
   const std::unique_ptr<env::Stream> stream_;
+  Table::Address* address_;  ///< null once it no longer counts
+  const std::list<Counted*>::iterator place_;
+  base::ListLink<Counted> link_{this}, address_link_{this};
+  std::string token_;
 };
 
 struct Port::Waiting {
@@ -54,7 +92,8 @@ struct Port::Waiting {
   std::unique_ptr<env::Stream> stream;
 };
 
-Port::Port(env::Env& env, const Limits& limits) : env_(env), limits_(limits) {}
+Port::Port(env::Env& env, const Limits& limits)
+    : env_(env), limits_(limits), table_(std::make_shared<Table>()) {}
 
 Port::~Port() = default;
 
@@ -68,27 +107,89 @@ Status Port::listen(const env::Endpoint& at) {
   return {};
 }
 
+std::size_t Port::connections() const noexcept { return table_->count; }
+
+std::size_t Port::count_at(const std::string& address) const {
+  const auto found = table_->addresses.find(address);
+  return found == table_->addresses.end() ? 0 : found->second.all.size();
+}
+
+Port::Counted* Port::find(const env::Endpoint& remote) const {
+  const auto address = table_->addresses.find(remote.address);
+  if (address == table_->addresses.end()) return nullptr;
+  const auto found = address->second.by_port.find(remote.port);
+  return found == address->second.by_port.end() ? nullptr : found->second;
+}
+
+bool Port::present_token(const env::Endpoint& from, const std::string& token) {
+  if (!ranking_.is_valid || token.empty()) return false;
+  Counted* const connection = find(from);
+  if (connection != nullptr && connection->token() == token) return true;
+  if (!ranking_.is_valid(token)) return false;
+  if (connection != nullptr) connection->protect(token);
+  return true;
+}
+
+/// Runs only while a limit is reached.
+void Port::recheck_tokens() {
+  constexpr Duration kInterval = std::chrono::seconds(1);
+  const Duration now = env_.clock().monotonic();
+  if (now < recheck_at_) return;
+  recheck_at_ = now + kInterval;
+  for (const auto& [name, address] : table_->addresses) {
+    for (Counted* const connection : address.all) {
+      if (!connection->token().empty() && !ranking_.is_valid(connection->token())) connection->expose();
+    }
+  }
+}
+
+std::size_t Port::expendable() {
+  recheck_tokens();
+  return table_->expendable_count;
+}
+
+bool Port::push_out() {
+  if (expendable() == 0) return false;
+  ++refused_;
+  table_->expendable.front()->evict();
+  return true;
+}
+
+bool Port::make_room_at(const std::string& address) {
+  recheck_tokens();
+  Counted* const quietest = table_->addresses.at(address).expendable.front();
+  if (quietest == nullptr) return false;
+  ++refused_;
+  quietest->evict();
+  return true;
+}
+
 bool Port::make_room(std::size_t own) {
+  if (ranking_.is_valid) return push_out();
   constexpr std::size_t kUsualPerAgent = 8;
-  const auto largest =
-      std::max_element(by_address_->begin(), by_address_->end(),
-                       [](const auto& a, const auto& b) { return a.second.size() < b.second.size(); });
-  if (largest == by_address_->end() || largest->second.size() <= std::max(own + 1, kUsualPerAgent))
+  const auto largest = std::max_element(
+      table_->addresses.begin(), table_->addresses.end(),
+      [](const auto& a, const auto& b) { return a.second.all.size() < b.second.all.size(); });
+  if (largest == table_->addresses.end() || largest->second.all.size() <= std::max(own + 1, kUsualPerAgent))
     return false;
   ++refused_;
-  largest->second.back()->evict();
+  largest->second.all.back()->evict();
   return true;
 }
 
 void Port::accept(std::unique_ptr<env::Stream> stream) {
-  const auto from = by_address_->find(stream->remote().address);
-  const std::size_t own = from == by_address_->end() ? 0 : from->second.size();
-  const bool crowded = limits_.max_per_address > 0 && own >= limits_.max_per_address;
-  if (crowded || (*counted_ >= limits_.max_connections && !make_room(own))) {
+  const std::string& address = stream->remote().address;
+  const std::size_t own = count_at(address);
+  const bool fits = limits_.max_per_address > 0 && own >= limits_.max_per_address ? make_room_at(address)
+                    : connections() >= limits_.max_connections                    ? make_room(own)
+                                                               : !has_descriptor_ || has_descriptor_();
+  if (!fits && !is_server(address)) {
     ++refused_;
     return;
   }
-  await_first_byte(std::make_unique<Counted>(std::move(stream), counted_, by_address_), false);
+  auto counted = std::make_unique<Counted>(std::move(stream), table_);
+  if (ranking_.is_valid) counted->expose();
+  await_first_byte(std::move(counted), false);
 }
 
 void Port::await_first_byte(std::unique_ptr<env::Stream> stream, bool secured) {
@@ -118,6 +219,12 @@ void Port::hand_over(std::uint64_t number, const Result<std::size_t>& size) {
                           });
   }
   if (guard_ != nullptr && !guard_->admits(*waiting->stream, protocol, waiting->secured)) return;
+  // Not beyond the limit of its address, where a server's connections displace each other.
+  if (const env::Endpoint& from = waiting->stream->remote();
+      protocol == Protocol::kRaft && is_server(from.address) &&
+      (limits_.max_per_address == 0 || count_at(from.address) <= limits_.max_per_address)) {
+    if (Counted* const connection = find(from)) connection->protect();
+  }
   const auto taker = takers_.find(protocol);
   if (taker != takers_.end()) taker->second(std::move(waiting->stream));
 }

@@ -5,10 +5,10 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
-#include <list>
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include <discovery/async.h>
 #include <discovery/status.h>
@@ -36,7 +36,7 @@ class Port {
  public:
   struct Limits {
     std::size_t max_connections = 16'384;           ///< at a time; see make_room()
-    std::size_t max_per_address = 100;              ///< a further one is closed; 0: any number
+    std::size_t max_per_address = 100;              ///< see make_room_at(); 0: any number
     Duration first_byte = std::chrono::seconds(5);  ///< until then a connection has to say what it is
   };
   using Take = std::function<void(std::unique_ptr<env::Stream>)>;
@@ -61,6 +61,24 @@ class Port {
   };
   /// Without one everybody does, in the clear.
   void set_guard(Guard& guard) noexcept { guard_ = &guard; }
+
+  /// Tells callers apart. A connection is then expendable, unless it has carried a token that is still valid,
+  /// or Raft from a known server. At a limit, the expendable one that has been quiet for longest gives way.
+  struct Ranking {
+    std::function<bool(const std::string& token)> is_valid{};
+    std::function<bool(const std::string& address)> is_server{};  ///< these are always admitted
+  };
+  /// Before listen().
+  void set_ranking(Ranking ranking) { ranking_ = std::move(ranking); }
+  /// `has_descriptor` is asked for each new connection. It may call push_out().
+  void set_budget(std::function<bool()> has_descriptor) { has_descriptor_ = std::move(has_descriptor); }
+  /// A call has arrived on the connection `from`. Returns whether its token ranks as valid.
+  bool present_token(const env::Endpoint& from, const std::string& token);
+  /// How many connections push_out() may close.
+  std::size_t expendable();
+  /// Closes an expendable connection. False if there is none.
+  bool push_out();
+
   /// Errors: as env::Env::listen().
   Status listen(const env::Endpoint& at);
   /// Where it listens. REQUIRES: listen() was ok.
@@ -69,18 +87,26 @@ class Port {
   void accept(std::unique_ptr<env::Stream> stream);
 
   /// How many connections there are, handed over or not.
-  std::size_t connections() const noexcept { return *counted_; }
+  std::size_t connections() const noexcept;
   /// How many were closed since there were too many, since the start.
   std::uint64_t refused() const noexcept { return refused_; }
 
  private:
   class Counted;
   struct Waiting;
-  using Counts = std::map<std::string, std::list<Counted*>>;  ///< the oldest first
+  struct Table;
 
-  /// For an address that has `own` connections, closes the latest of the address that has most, if that is
-  /// more than an agent needs.
+  /// For an address that has `own` connections, closes an expendable one. Without a ranking, closes the
+  /// latest of the address that has most, if that is more than an agent needs.
   bool make_room(std::size_t own);
+  /// Closes an expendable connection from `address`. False if there is none.
+  bool make_room_at(const std::string& address);
+  std::size_t count_at(const std::string& address) const;
+  bool is_server(const std::string& address) const {
+    return ranking_.is_server && ranking_.is_server(address);
+  }
+  Counted* find(const env::Endpoint& remote) const;
+  void recheck_tokens();
   void await_first_byte(std::unique_ptr<env::Stream> stream, bool secured);
   void hand_over(std::uint64_t number, const Result<std::size_t>& size);
 
@@ -91,8 +117,10 @@ class Port {
   std::map<Protocol, Take> takers_;
   std::uint64_t last_number_ = 0;
   std::uint64_t refused_ = 0;
-  const std::shared_ptr<std::size_t> counted_ = std::make_shared<std::size_t>();
-  const std::shared_ptr<Counts> by_address_ = std::make_shared<Counts>();
+  Ranking ranking_;
+  std::function<bool()> has_descriptor_;
+  Duration recheck_at_{};
+  const std::shared_ptr<Table> table_;                         ///< connections may outlive the port
   std::map<std::uint64_t, std::unique_ptr<Waiting>> waiting_;  ///< for their first byte
   std::unique_ptr<env::Listener> listener_;
 };

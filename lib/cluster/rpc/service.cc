@@ -128,6 +128,10 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
   }
   audit::AuditedBackend backend(std::string_view method) const { return {service_.backend_, origin(method)}; }
 
+  void present(const std::string& token) {
+    has_share_ = service_.options_.present_token && service_.options_.present_token(stream_->remote(), token);
+  }
+
   /// This stream's part of the Buffers.
   struct Holding {
     explicit Holding(Caller* caller) : link(caller) {}
@@ -168,6 +172,7 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
     message_ = **std::move(message);
     std::string_view arguments = message_;
     head_ = {};
+    has_share_ = false;
     again_ = 0;
     if (!take(arguments, head_).ok()) return end();
     busy_ = true;
@@ -233,6 +238,7 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
       asked_ = service_.env_.clock().monotonic();
     }
     std::string().swap(message_);
+    present(read.call.token);
     const bool has_token = !acl::is_anonymous(read.call.token);
     backend(method.name)
         .query(std::move(question->query), std::move(read))
@@ -275,6 +281,7 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
     service_.unknown_fields_.note(method.name, skipped);
     if (!wanted.ok()) return fail(bad_arguments(wanted.status()), Then::kClose);
     std::string().swap(message_);
+    present(wanted->call.token);
     const Losing losing = losing_of(wanted->command);
     backend(method.name)
         .apply(std::move(wanted->command), std::move(wanted->call))
@@ -336,10 +343,26 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
     if (!begun.ok()) job->next(begun);
   }
 
+  /// Whether `bytes` more fit in `limit`. Unread replies without a share give way to one that has it.
+  bool make_room(std::size_t bytes, std::size_t limit) {
+    Buffers& all = service_.outgoing_;
+    std::size_t total = all.ledger.bytes() + bytes;
+    std::vector<std::shared_ptr<Caller>> displaced;
+    for (Caller* other = all.holders.front(); has_share_ && other != nullptr && total > limit;
+         other = all.holders.next(other->outgoing_.link)) {
+      if (other->has_share_) continue;
+      total -= other->held_ + other->outgoing_.bytes;
+      displaced.push_back(other->shared_from_this());
+    }
+    if (total > limit) return false;
+    for (const auto& other : displaced) other->end();
+    return true;
+  }
+
   /// Counts the memory that a large reply holds until its last piece.
   Status hold(std::size_t bytes) {
     const std::size_t limit = service_.options_.max_outgoing_bytes / 2;
-    if (bytes > kMaxHeldUnchecked && service_.outgoing_.ledger.bytes() + bytes > limit) {
+    if (bytes > kMaxHeldUnchecked && !make_room(bytes, limit)) {
       return {Code::kResourceExhausted, "the large RPC responses in progress exceed the server's limit of " +
                                             std::to_string(limit >> 20) + " MiB: try again later"};
     }
@@ -360,6 +383,7 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
     if (Status status = read_into(renewal, {arguments, &skipped}); !status.ok())
       return fail(status, Then::kClose);
     service_.unknown_fields_.note("Session.Renew", skipped);
+    present(renewal.token);
     Call call;
     call.token = std::move(renewal.token);
     call.datacenter = std::move(renewal.datacenter);
@@ -459,9 +483,10 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
   Holding incoming_{this}, outgoing_{this};
   std::size_t held_ = 0;
   std::stop_source stop_{std::nostopstate};
-  bool busy_ = false;     ///< a call is under way
-  bool waits_ = false;    ///< nothing is read until it is done
-  bool closing_ = false;  ///< nothing more is answered
+  bool busy_ = false;       ///< a call is under way
+  bool waits_ = false;      ///< nothing is read until it is done
+  bool closing_ = false;    ///< nothing more is answered
+  bool has_share_ = false;  ///< the current call has a valid token
   bool ended_ = false;
   const std::unique_ptr<env::Stream> stream_;
 };

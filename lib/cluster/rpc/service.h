@@ -42,6 +42,8 @@ class Service {
     std::function<void()> count_unknown_field{};              ///< see UnknownFields
     audit::Log* audit = nullptr;                              ///< null: calls are not recorded
     std::function<raft::ClusterId()> cluster{};               ///< the server's own; null: it has none
+    /// Called for each read and write: whether its token is valid. Null: all callers rank alike.
+    std::function<bool(const env::Endpoint& from, const std::string& token)> present_token{};
   };
 
   /// All of it outlives the service.

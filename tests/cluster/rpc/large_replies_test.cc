@@ -55,6 +55,46 @@ std::string response_with(const std::string& reply) {
   return response + reply;
 }
 
+TEST_CASE("Unread large replies give way only to a caller with a valid token", "[rpc][large]") {
+  Calls calls;
+  store_values(calls, 36, 500'000);
+  // A server that forwards holds each whole reply, and has room for one.
+  Service forwarder(
+      calls.other, *calls.client, calls.facts,
+      {.max_outgoing_bytes = 60 * kMiB,
+       .present_token = [](const env::Endpoint&, const std::string& token) { return token == "valid"; }});
+  Port port(calls.other, {});
+  port.serve(Protocol::kManyCalls, [&](auto stream) { forwarder.accept_multiplexed(std::move(stream)); });
+  REQUIRE(port.listen({calls.other.address(), 8300}).ok());
+  std::unique_ptr<Mux> mux;
+  calls.world.machine.connect(port.local(), 1s, [&](auto stream) {
+    mux = std::make_unique<Mux>(
+        calls.world.machine, *std::move(stream), Mux::Options{.greeting = "\x04"}, [](auto) {},
+        [](const Status&) {});
+  });
+  calls.world.simulation.run_for(100ms);
+  std::vector<std::unique_ptr<env::Stream>> streams;
+  const auto is_served = [&](const std::string& token) {
+    const model::Query query = model::ListKeysWithValues{"big/"};
+    model::Read read;
+    read.call.token = token;
+    std::string request, start(4096, ' ');
+    append(request, RequestHead{.method = "KVS.List"});
+    method_of(query)->write_arguments(request, query, read);
+    const std::string_view pieces[] = {request};
+    streams.emplace_back(mux->open())->write(pieces, [](const Status&) {});
+    calls.world.simulation.run_for(5s);
+    streams.back()->read_some(start, [](const Result<std::size_t>&) {});
+    calls.world.simulation.run_for(100ms);
+    return start.find("big/") != std::string::npos;
+  };
+  CHECK(is_served(""));
+  CHECK_FALSE(is_served("invented"));
+  CHECK(is_served("valid"));
+  CHECK_FALSE(is_served(""));
+  CHECK_FALSE(is_served("valid"));
+}
+
 TEST_CASE("A reply in pieces equals the whole one, wherever it is cut", "[rpc][large]") {
   Calls calls;
   const int scale = GENERATE(0, 1, 30, 400);

@@ -548,6 +548,34 @@ TEST_CASE("The port closes what says nothing, something unknown, or comes too of
   CHECK(port.connections() == 0);
 }
 
+TEST_CASE("A port without descriptors admits servers, and keeps their Raft connections", "[rpc][port]") {
+  env::Simulation simulation{1};
+  Port port(simulation.add_env("server"), {.max_per_address = 2});
+  env::SimEnv &peer = simulation.add_env("peer"), &stranger = simulation.add_env("stranger");
+  port.set_ranking({[](const std::string&) { return false; },
+                    [&](const std::string& from) { return from == peer.address(); }});
+  std::vector<std::unique_ptr<env::Stream>> accepted, dialled;
+  port.serve(Protocol::kRaft, [&](auto stream) { accepted.push_back(std::move(stream)); });
+  REQUIRE(port.listen({"10.0.0.1", 8300}).ok());
+  const auto dial = [&](env::SimEnv& from) {
+    from.connect({"10.0.0.1", 8300}, 1s, [&](auto stream) {
+      const std::string_view pieces[] = {"\x01"};
+      dialled.emplace_back(*std::move(stream))->write(pieces, [](const Status&) {});
+    });
+    simulation.run_for(100ms);
+  };
+  dial(stranger);
+  port.set_budget([] { return false; });
+  dial(stranger);
+  dial(peer);
+  CHECK(accepted.size() == 2);
+  CHECK(port.push_out());
+  CHECK_FALSE(port.push_out());
+  for (int i = 0; i < 5; ++i) dial(peer);
+  CHECK(accepted.size() == 7);
+  CHECK(port.connections() == 3);
+}
+
 TEST_CASE("A full port takes connections from the address that has most", "[rpc][port]") {
   env::Simulation simulation{1};
   Port port(simulation.add_env("server"), {.max_connections = 10});
