@@ -99,7 +99,7 @@ if(DISCOVERY_BUILD_DAEMON)
 endif()
 discovery_module(frontend/proxy BACKEND DEPENDS balance base codec dial env hcl model proxycfg remote remote_mesh tls)
 
-discovery_module(node BACKEND DEPENDS audit auth base ca client cloud codec diagnosis dial dns env gossip grpc hcl health http http1 http2
+discovery_module(node BACKEND DEPENDS audit auth base ca client cloud codec config diagnosis dial dns env gossip grpc hcl health http http1 http2
                  local logfile metrics model nettle peering probes proxycfg raft rpc rules server stack tls)
 
 # A separate object, so that only hosts that use the simulator link it.

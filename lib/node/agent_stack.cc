@@ -124,8 +124,14 @@ class WholeAgent final : public AgentStack {
                   components_.cluster, components_.identities}),
         api_(chain_.http(), may_have_acls() ? static_cast<model::LocalAgent&>(guarded_) : *agent_, env,
              api_options(), api_surroundings()),
-        front_ends_(
-            {env, loops_, config_, tls_, grpc_, {api_, state_, components_.server, chain_.http_limits()}}),
+        front_ends_({env,
+                     loops_,
+                     config_,
+                     tls_,
+                     grpc_,
+                     {api_, state_, components_.server, chain_.http_limits()},
+                     components_.cluster != nullptr ? &components_.cluster->port() : nullptr,
+                     components_.server != nullptr ? &components_.server->logins() : nullptr}),
         gauges_(env, metrics_, components_.server, [this] { return front_ends_.http_counters(); }),
         backups_(env, metrics_, config_, make_backup_source(*role_, config_, identity_.self.node_id)),
         doctor_(

@@ -5,11 +5,13 @@
 #include <functional>
 #include <utility>
 
+#include "lib/agent/config/connection_limits.h"
 #include "lib/cluster/gossip/consul_pool.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/base/user_text.h"
 #include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/codec/msgpack.h"
+#include "lib/model/acl/share.h"
 #include "lib/node/settings.h"
 
 namespace discovery::node {
@@ -173,7 +175,8 @@ ClusterMember::Answering::Answering(env::Env& env, server::Server& server, Clust
              .default_allow = default_policies(member.parts_.config).intention_allow,
              .count_unknown_field = member.parts_.count_unknown_field,
              .audit = member.parts_.audit,
-             .cluster = [&member] { return member.core().cluster_id(); }}),
+             .cluster = [&member] { return member.core().cluster_id(); },
+             .present_token = std::bind_front(&rpc::Port::present_token, &member.port_)}),
       snapshots(env, guarded, {.max_archive_bytes = agent::snapshot_limit(member.parts_.config)},
                 member.parts_.count_unknown_field, member.parts_.audit),
       subscriptions(env, *member.datacenters_, guarded, member.parts_.count_unknown_field,
@@ -204,6 +207,9 @@ Status ClusterMember::listen(server::Admission& admission) {
   using rpc::Protocol;
   answering_ = std::make_unique<Answering>(parts_.env, *server_, *this, admission);
   port_.set_guard(parts_.tls);
+  if (config::ranks_connections(parts_.config))
+    port_.set_ranking({std::bind_front(&ClusterMember::is_valid_token, this),
+                       std::bind_front(&ClusterMember::is_server_address, this)});
   port_.serve(Protocol::kRaft, [this](auto stream) { transport_.accept(std::move(stream)); });
   port_.serve(Protocol::kEnrolment, [this](auto stream) {
     if (admissions_) admissions_->accept(std::move(stream));
@@ -221,7 +227,29 @@ Status ClusterMember::listen(server::Admission& admission) {
   return port_.listen({parts_.config.bind_addr, static_cast<std::uint16_t>(parts_.config.ports.server)});
 }
 
+bool ClusterMember::is_valid_token(const std::string& token) {
+  if (server_ == nullptr) return false;
+  bool valid = false;
+  if (Async<acl::IdentityPtr> known = server_->access().resolve(token, false); known.ready())
+    known.then([&](const Result<acl::IdentityPtr>& who) {
+      valid = who.ok() && acl::share_for(*who) == acl::Share::kWhole;
+    });
+  return valid;
+}
+
+bool ClusterMember::is_server_address(const std::string& host) const {
+  if (log_ == nullptr) return false;
+  const std::string prefix = host.find(':') == std::string::npos ? host + ":" : "[" + host + "]:";
+  const auto includes_host = [&](const auto& servers) {
+    return std::any_of(servers.begin(), servers.end(),
+                       [&](const auto& one) { return one.address.starts_with(prefix); });
+  };
+  return includes_host(core().configuration().servers) ||
+         includes_host(server::known_servers(*this, parts_.config.datacenter));
+}
+
 void ClusterMember::end() {
+  port_.set_budget(nullptr);
   answering_.reset();
   admissions_.reset();
   timer_->cancel();

@@ -111,6 +111,7 @@ class ClusterMember final : public server::Neighbours, public rpc::ServerCalls {
   Async<model::SavedState> save_state(Call call, bool stale) override;
   Async<state::LeftOut> restore_archive(model::IncomingArchive archive, const Call& call);
   /// @}
+  rpc::Port& port() noexcept { return port_; }
   const raft::Core& core() const { return log_->node().core(); }
   model::LogStanding standing() const { return log_->standing(); }
   /// Whether this server was told to begin a cluster alone.
@@ -159,6 +160,9 @@ class ClusterMember final : public server::Neighbours, public rpc::ServerCalls {
   rpc::RemoteCalls at(rpc::Client& client) const { return {parts_.env, client}; }
   rpc::Client& client_of(const std::string& address);
   std::unique_ptr<rpc::Client> make_client(const std::string& address) const;
+  /// As far as this server knows without asking another.
+  bool is_valid_token(const std::string& token);
+  bool is_server_address(const std::string& host) const;
   bool may_join(raft::ClusterId cluster) const;
   void begin_cluster();
   void found_alone();

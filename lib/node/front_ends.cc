@@ -4,9 +4,10 @@
 #include <optional>
 #include <utility>
 
-#include "lib/agent/local/connection_limits.h"
+#include "lib/agent/config/connection_limits.h"
 #include "lib/foundation/env/stream_bridge.h"
 #include "lib/net/http2/handler_connection.h"
+#include "lib/node/host_facts.h"
 #include "lib/node/settings.h"
 
 namespace discovery::node {
@@ -18,6 +19,7 @@ constexpr grpc::ConnectionPolicy kPeerPolicy{
     .max_message_bytes = std::size_t{50} << 20,
     .stream_window_bytes = grpc::kWanWindowBytes};
 constexpr grpc::ConnectionPolicy kClientPolicy{.max_message_bytes = grpc::ServerOptions().max_message_bytes};
+constexpr std::size_t kMaxFrontEndHandshakes = 1024;
 
 bool negotiated_http2(const env::Stream& stream) { return tls::negotiated_protocol(stream) == "h2"; }
 
@@ -35,10 +37,9 @@ struct FrontEnds::Servers {
       : loop(on),
         api(on.is_main() ? nullptr : std::make_unique<LoopApi>(on, parts.api)),
         http(on.env(), {}, api ? static_cast<http1::Handler&>(*api) : parts.api.main, &group),
-        handshakes(on.env(), per_loop(agent::connection_limits(parts.config).handshakes, parts.loops.count()),
-                   parts.tls.warnings()) {
+        handshakes(on.env(), per_loop(kMaxFrontEndHandshakes, parts.loops.count()), parts.tls.warnings()) {
     dns::TcpServer::Limits limits;
-    limits.max_connections = per_loop(agent::connection_limits(parts.config).dns, parts.loops.count());
+    limits.max_connections = per_loop(limits.max_connections, parts.loops.count());
     if (parts.config.ports.dns != agent::kPortOff) tcp_dns.emplace(on.env(), limits, std::move(setup));
   }
 
@@ -57,7 +58,56 @@ void FrontEnds::start(std::function<dns::ResponderSetup()> dns) {
   parts_.loops.set_up_each([this](env::Loop& loop) {
     by_loop_[loop.number()] = std::make_unique<Servers>(loop, parts_, group_, dns_setup_());
     configure(*started_.emplace_back(by_loop_[loop.number()].get()));
+    add_to_budget(*started_.back());
   });
+}
+
+void FrontEnds::add_to_budget(Servers& servers) {
+  using Kind = DescriptorBudget::Kind;
+  env::Loop& loop = servers.loop;
+  budget_.add(Kind::kHttp, {loop, [&http = servers.http] { return http.counters().expendable; },
+                            [&http = servers.http] { http.push_out(); }});
+  budget_.add(Kind::kHandshake, {loop, [&tls = servers.handshakes] { return tls.pending(); },
+                                 [&tls = servers.handshakes] { tls.push_out(); }});
+  budget_.add(Kind::kDns,
+              {loop, [&dns = servers.tcp_dns] { return dns ? dns->counters().open : base::Counter(); },
+               [&dns = servers.tcp_dns] {
+                 if (dns) dns->push_out();
+               }});
+  if (!loop.is_main()) return;
+  budget_.add(Kind::kGrpc,
+              {loop, [this] { return parts_.grpc.expendable(); }, [this] { parts_.grpc.push_out(); }});
+  if (rpc::Port* const port = parts_.server_port) {
+    budget_.add(Kind::kServerPort,
+                {loop, [port] { return port->expendable(); }, [port] { port->push_out(); }});
+    port->set_budget([this] { return has_descriptor(); });
+  }
+  if (parts_.logins != nullptr && config::ranks_connections(parts_.config))
+    parts_.logins->set_budget([this] { return admit_login(); });
+}
+
+/// Logins cannot give way, so they get only a part of the descriptors.
+bool FrontEnds::admit_login() {
+  const std::uint64_t limit = open_file_limit();
+  if (limit != 0 && parts_.logins->under_way() >= limit / 4) return false;
+  // Room is made later, since it could close the connection that is being served.
+  parts_.env.post(lifetime_.guard([this] { has_descriptor(); }));
+  return true;
+}
+
+bool FrontEnds::has_descriptor() {
+  const std::uint64_t limit = config::ranks_connections(parts_.config) ? open_file_limit() : 0;
+  if (limit == 0) return true;
+  std::size_t in_use = http_dealer_.seated() + grpc_dealer_.seated() + dns_dealer_.seated();
+  if (parts_.server_port != nullptr) in_use += parts_.server_port->connections();
+  if (parts_.logins != nullptr) in_use += parts_.logins->under_way();
+  if (budget_.admit(in_use, limit)) return true;
+  if (warnings_.allow(parts_.env.clock().monotonic()))
+    parts_.env.log().write(Level::kWarn, "agent",
+                           "refusing connections: callers hold " + std::to_string(in_use) + " of " +
+                               std::to_string(limit) +
+                               " file descriptors; raise the open file limit (ulimit -n)");
+  return false;
 }
 
 void FrontEnds::configure(Servers& servers) {
@@ -72,6 +122,7 @@ void FrontEnds::reconfigure() {
 
 /// The reservation is made here, so that of a client's connections the latest is refused.
 void FrontEnds::serve_http(StreamPtr stream) {
+  if (!has_descriptor()) return;
   auto reservation = group_.reserve(stream->remote(), per_client_limit(parts_.config));
   http_dealer_.deal(std::move(stream),
                     [this, reservation = std::move(reservation)](env::Loop& loop, StreamPtr dealt) mutable {
@@ -80,6 +131,7 @@ void FrontEnds::serve_http(StreamPtr stream) {
 }
 
 void FrontEnds::serve_https(StreamPtr stream) {
+  if (!has_descriptor()) return;
   auto take = [this, port = parts_.tls.https(), limit = per_client_limit(parts_.config)](env::Loop& loop,
                                                                                          StreamPtr dealt) {
     Servers& servers = *by_loop_[loop.number()];
@@ -93,6 +145,7 @@ void FrontEnds::serve_https(StreamPtr stream) {
 }
 
 void FrontEnds::serve_grpc(StreamPtr stream, bool secured) {
+  if (!has_descriptor()) return;
   grpc_dealer_.deal(
       std::move(stream), [this, secured, port = parts_.tls.grpc()](env::Loop& loop, StreamPtr dealt) {
         if (!secured) return take_grpc(loop, std::move(dealt), false);
@@ -109,6 +162,7 @@ void FrontEnds::take_grpc(env::Loop& loop, StreamPtr stream, bool is_peer) {
 }
 
 void FrontEnds::serve_dns(StreamPtr stream) {
+  if (!has_descriptor()) return;
   dns_dealer_.deal(std::move(stream), [this](env::Loop& loop, StreamPtr dealt) {
     if (auto& server = by_loop_[loop.number()]->tcp_dns) server->accept(std::move(dealt));
   });

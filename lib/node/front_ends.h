@@ -4,10 +4,13 @@
 #include <memory>
 #include <vector>
 
+#include "lib/cluster/rpc/port.h"
+#include "lib/cluster/server/acl/logins.h"
 #include "lib/frontend/dns/tcp_server.h"
 #include "lib/net/grpc/server.h"
 #include "lib/net/http1/server.h"
 #include "lib/node/agent_tls.h"
+#include "lib/node/descriptor_budget.h"
 #include "lib/node/loop_api.h"
 
 namespace discovery::node {
@@ -23,6 +26,8 @@ class FrontEnds {
     AgentTls& tls;
     grpc::Server& grpc;
     LoopApi::Parts api;
+    rpc::Port* server_port;  ///< shares the file descriptors; may be null
+    server::Logins* logins;  ///< likewise
   };
   using StreamPtr = std::unique_ptr<env::Stream>;
 
@@ -55,16 +60,23 @@ class FrontEnds {
  private:
   struct Servers;
   void configure(Servers& servers);
+  void add_to_budget(Servers& servers);
+  /// Whether a caller may take another file descriptor. Makes room for it.
+  bool has_descriptor();
+  bool admit_login();
   void take_grpc(env::Loop& loop, StreamPtr stream, bool is_peer);
 
   const Parts parts_;
   std::function<dns::ResponderSetup()> dns_setup_;
   bool closing_ = false;
   env::Dealer http_dealer_{parts_.loops}, grpc_dealer_{parts_.loops}, dns_dealer_{parts_.loops};
+  DescriptorBudget budget_;
+  base::RateLimiter warnings_{std::chrono::minutes(1), 1};
   http1::ServerGroup group_{parts_.env};
   /// By loop number; null until the loop starts. Never resized, since each loop reads its element.
   std::vector<std::unique_ptr<Servers>> by_loop_;
   std::vector<Servers*> started_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace discovery::node

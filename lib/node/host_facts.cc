@@ -236,9 +236,13 @@ ProcessFacts process_facts() {
   facts.resident_bytes = resident * static_cast<std::uint64_t>(sysconf(_SC_PAGESIZE));
   facts.threads = number(get(read_pairs("/proc/self/status", ':'), "Threads"));
   facts.open_files = open_files();
-  rlimit files{};
-  if (getrlimit(RLIMIT_NOFILE, &files) == 0) facts.max_files = files.rlim_cur;
+  facts.max_files = open_file_limit();
   return facts;
+}
+
+std::uint64_t open_file_limit() {
+  rlimit files{};
+  return getrlimit(RLIMIT_NOFILE, &files) == 0 ? files.rlim_cur : 0;
 }
 
 std::string architecture() {

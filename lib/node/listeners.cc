@@ -4,7 +4,6 @@
 #include <charconv>
 #include <utility>
 
-#include "lib/agent/local/connection_limits.h"
 #include "lib/agent/local/remedy.h"
 #include "lib/foundation/base/process.h"
 #include "lib/foundation/base/strings.h"
@@ -106,7 +105,7 @@ void drop_unusable_grpc_defaults(env::Env& env, Config& config, bool serves) {
 grpc::ServerOptions grpc_options(const Config& config) {
   constexpr Duration kShortest = std::chrono::seconds(1);
   grpc::ServerOptions options;
-  options.max_connections = agent::connection_limits(config).grpc;
+  options.max_connections = std::min(options.max_connections, config.limits.http_max_conns);
   options.keepalive_interval = std::max(config.grpc_keepalive_interval, kShortest);
   options.keepalive_timeout = std::max(config.grpc_keepalive_timeout, kShortest);
   return options;

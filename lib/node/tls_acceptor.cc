@@ -18,7 +18,7 @@ void TlsAcceptor::accept(std::unique_ptr<env::Stream> stream, const PortTls& por
       env_, std::move(stream), port.timeout,
       [this, number, remote, port, secured = std::move(secured)](Result<std::unique_ptr<env::Stream>> rewound,
                                                                  std::string_view name) {
-        handshakes_.erase(number);
+        end(number);
         if (!rewound.ok()) return warn(remote, rewound.status().message());
         shake_hands(*std::move(rewound), port, base::equal_ignoring_case(name, port.peering_name), secured);
       });
@@ -32,14 +32,21 @@ void TlsAcceptor::shake_hands(std::unique_ptr<env::Stream> stream, const PortTls
       env_, std::move(stream), is_peer ? port.peering : port.context, port.timeout,
       [this, number, remote, is_peer,
        secured = std::move(secured)](Result<std::unique_ptr<env::Stream>> result) {
-        handshakes_.erase(number);
+        end(number);
         result.ok() ? secured(*std::move(result), is_peer) : warn(remote, result.status().message());
       });
 }
 
 std::uint64_t TlsAcceptor::next_number() {
-  if (handshakes_.size() >= limit_) handshakes_.erase(handshakes_.begin());
+  if (handshakes_.size() >= limit_) push_out();
+  ++pending_;
   return ++last_number_;
+}
+
+void TlsAcceptor::end(std::uint64_t number) { pending_ -= handshakes_.erase(number); }
+
+void TlsAcceptor::push_out() {
+  if (!handshakes_.empty()) end(handshakes_.begin()->first);
 }
 
 void TlsAcceptor::warn(const env::Endpoint& remote, const std::string& cause) {

@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "lib/foundation/base/counter.h"
 #include "lib/foundation/base/rate_limiter.h"
 #include "lib/net/tls/connection.h"
 
@@ -32,16 +33,22 @@ class TlsAcceptor {
 
   void accept(std::unique_ptr<env::Stream> stream, const PortTls& port, Secured secured);
   void warn(const env::Endpoint& remote, const std::string& cause);
+  /// How many handshakes are under way. Threads: any.
+  std::size_t pending() const { return pending_; }
+  /// Drops the oldest, if there is one.
+  void push_out();
 
  private:
   void shake_hands(std::unique_ptr<env::Stream> stream, const PortTls& port, bool is_peer, Secured secured);
   /// The key of a new handshake, for which it makes room.
   std::uint64_t next_number();
+  void end(std::uint64_t number);
 
   env::Env& env_;
   const std::size_t limit_;
   base::RateLimiter& warnings_;
   std::uint64_t last_number_ = 0;
+  base::Counter pending_;
   std::map<std::uint64_t, std::unique_ptr<tls::Handshake>> handshakes_;
 };
 

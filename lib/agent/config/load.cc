@@ -6,6 +6,7 @@
 #include <system_error>
 #include <utility>
 
+#include "lib/agent/config/connection_limits.h"
 #include "lib/agent/config/explain.h"
 #include "lib/agent/config/files.h"
 #include "lib/agent/config/keys.h"
@@ -14,7 +15,6 @@
 #include "lib/agent/config/production.h"
 #include "lib/agent/config/resolve.h"
 #include "lib/agent/config/validate.h"
-#include "lib/agent/local/connection_limits.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/hcl/diagnostics.h"
 #include "lib/foundation/hcl/hcl.h"
@@ -132,28 +132,10 @@ Status check_open_files(const agent::Config& config, const Host& host) {
       "raise the limit of open files (ulimit -n), or lower limits.http_max_conns_per_client");
 }
 
-/// The connections of all enabled ports together.
-std::uint64_t max_inbound_connections(const agent::Config& config) {
-  const agent::ConnectionLimits limits = agent::connection_limits(config);
-  const agent::PortsConfig& ports = config.ports;
-  std::uint64_t total = config.limits.http_max_conns;
-  if (ports.grpc != agent::kPortOff || ports.grpc_tls != agent::kPortOff) total += limits.grpc;
-  if (ports.https != agent::kPortOff || ports.grpc_tls != agent::kPortOff) total += limits.handshakes;
-  if (ports.dns != agent::kPortOff) total += limits.dns;
-  if (config.server && !config.dev_mode) total += limits.server;
-  return total;
-}
-
-/// Leaves an eighth of the open file limit for Raft, gossip, checks and logs.
 void share_open_files(agent::Config& config, const Host& host) {
-  constexpr std::uint64_t kShare = 8;
-  constexpr std::uint64_t kMostLeft = 2048;
-  if (const auto most = host.max_open_files()) {
-    const std::uint64_t left = *most - std::min(*most / kShare, kMostLeft);
-    config.limits.http_max_conns = std::min<std::uint64_t>(config.limits.http_max_conns, left);
-    if (!agent::divides_open_files(config)) return;
-    while (max_inbound_connections(config) > left) --config.limits.http_max_conns;
-  }
+  if (const auto most = host.max_open_files())
+    config.limits.http_max_conns =
+        std::min<std::uint64_t>(config.limits.http_max_conns, *most - reserved_files(*most));
 }
 
 /// A server has gRPC over TLS by default, if it has the certificates and no other use for the port.

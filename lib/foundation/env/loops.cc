@@ -140,10 +140,15 @@ Dealer::Seat Dealer::assign() {
   return seat_at(best);
 }
 
+std::size_t Dealer::seated() const {
+  std::size_t total = 0;
+  for (const Seat& seat : seats_) total += static_cast<std::size_t>(seat.use_count()) - 1;
+  return total;
+}
+
 void Dealer::deal(std::unique_ptr<Stream> stream, UniqueFunction<void(Loop&, std::unique_ptr<Stream>)> take) {
   Seat seat = assign();
   Loop& loop = *seat;
-  if (loop.is_main()) return take(loop, std::move(stream));
   loop.adopt(std::move(stream),
              [&loop, seat = std::move(seat), take = std::move(take)](std::unique_ptr<Stream> moved) mutable {
                take(loop, std::make_unique<SeatedStream>(std::move(moved), std::move(seat)));

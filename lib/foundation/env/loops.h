@@ -96,6 +96,8 @@ class Dealer {
   explicit Dealer(Loops& loops) : loops_(loops) {}
 
   Seat assign();
+  /// How many seats are taken.
+  std::size_t seated() const;
   /// As Loop::adopt(), with a seat for the life of the stream.
   void deal(std::unique_ptr<Stream> stream, UniqueFunction<void(Loop&, std::unique_ptr<Stream>)> take);
 

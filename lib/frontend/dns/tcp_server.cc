@@ -31,6 +31,7 @@ class TcpServer::Impl {
     listeners_.back()->start([this](std::unique_ptr<env::Stream> stream) { accept(std::move(stream)); });
   }
   void accept(std::unique_ptr<env::Stream> stream);
+  void push_out();
   void set_zone(std::shared_ptr<const Zone> zone) { responder_.set_zone(std::move(zone)); }
   Counters counters() const noexcept {
     Counters counters = counters_;
@@ -208,6 +209,12 @@ void TcpServer::Impl::accept(std::unique_ptr<env::Stream> stream) {
   connections_.back()->start(std::prev(connections_.end()));
 }
 
+void TcpServer::Impl::push_out() {
+  if (connections_.empty()) return;
+  ++counters_.pushed_out;
+  connections_.pop_front();
+}
+
 void TcpServer::Impl::drop(Connection& connection) { connections_.erase(connection.place()); }
 
 void TcpServer::Impl::collect() {
@@ -233,6 +240,8 @@ TcpServer::~TcpServer() = default;
 void TcpServer::serve(std::unique_ptr<env::Listener> listener) { impl_->serve(std::move(listener)); }
 
 void TcpServer::accept(std::unique_ptr<env::Stream> stream) { impl_->accept(std::move(stream)); }
+
+void TcpServer::push_out() { impl_->push_out(); }
 
 void TcpServer::set_zone(std::shared_ptr<const Zone> zone) { impl_->set_zone(std::move(zone)); }
 

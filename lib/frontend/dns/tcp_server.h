@@ -43,6 +43,8 @@ class TcpServer {
   void serve(std::unique_ptr<env::Listener> listener);
   /// Serves one connection.
   void accept(std::unique_ptr<env::Stream> stream);
+  /// Closes the connection that has been quiet for longest, if there is one.
+  void push_out();
   void set_zone(std::shared_ptr<const Zone> zone);
 
   struct Counters {

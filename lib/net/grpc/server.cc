@@ -114,7 +114,7 @@ class Server::ActiveCall final : public ServerCall {
     server_.unauthorized_bytes_ -= bytes_;
     authorized_ = true;
     unauthorized_link_.unlink();
-    ++connection_.authorized_calls_;
+    if (++connection_.authorized_calls_ == 1) ++connection_.server_.authorized_connections_;
     connection_.expendable_link_.unlink();
   }
 
@@ -280,6 +280,7 @@ Server::Connection::Connection(Server& server, std::uint64_t number, std::unique
 Server::Connection::~Connection() {
   // A handler's destructor may use other calls, so none of these may count or be usable by then.
   for (const auto& [id, call] : calls_) call->release();
+  if (authorized_calls_ > 0) --server_.authorized_connections_;
 }
 
 void Server::Connection::on_request(http2::StreamId id, http2::RequestHead head) {
@@ -326,8 +327,10 @@ void Server::Connection::on_drained(http2::StreamId id) {
 
 void Server::Connection::on_stream_closed(http2::StreamId id) {
   const auto closed = calls_.extract(id);
-  if (closed && closed.mapped()->authorized() && --authorized_calls_ == 0)
+  if (closed && closed.mapped()->authorized() && --authorized_calls_ == 0) {
+    --server_.authorized_connections_;
     server_.expendable_.push_back(expendable_link_);
+  }
 }
 
 Server::ActiveCall* Server::Connection::find(http2::StreamId id) {
@@ -380,11 +383,14 @@ void Server::shutdown() {
   for (const auto& [number, connection] : connections_) connection->session_.drain();
 }
 
+bool Server::push_out() {
+  if (expendable_.empty()) return false;
+  expendable_.front()->close();
+  return true;
+}
+
 void Server::accept(std::unique_ptr<env::Stream> stream, const ConnectionPolicy& policy) {
-  if (connections_.size() >= options_.max_connections) {
-    if (expendable_.empty()) return;
-    expendable_.front()->close();
-  }
+  if (connections_.size() >= options_.max_connections && !push_out()) return;
   ++last_connection_;
   connections_.emplace(last_connection_,
                        std::make_unique<Connection>(*this, last_connection_, std::move(stream), policy));

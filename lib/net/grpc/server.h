@@ -71,6 +71,10 @@ class Server {
   void shutdown();
 
   Usage usage() const { return {connections_.size(), calls_, bytes_}; }
+  /// How many connections have no authorized call.
+  std::size_t expendable() const { return connections_.size() - authorized_connections_; }
+  /// Closes the oldest of them. False if there is none.
+  bool push_out();
 
  private:
   class Connection;
@@ -82,7 +86,7 @@ class Server {
   env::Env& env_;
   const ServerOptions options_;
   std::map<std::string, Method, std::less<>> methods_;
-  std::size_t calls_ = 0, bytes_ = 0, unauthorized_bytes_ = 0;
+  std::size_t calls_ = 0, bytes_ = 0, unauthorized_bytes_ = 0, authorized_connections_ = 0;
   std::uint64_t last_connection_ = 0;
   base::IntrusiveList<Connection> expendable_;  ///< without an authorized call
   base::IntrusiveList<ActiveCall> unauthorized_;

@@ -45,6 +45,8 @@ Async<T> Logins::run(Begin begin) {
   if (under_way_.size() >= kMostUnderWay)
     return Status(Code::kResourceExhausted,
                   "too many concurrent logins (limit " + std::to_string(kMostUnderWay) + ")");
+  if (has_descriptor_ && !has_descriptor_())
+    return Status(Code::kResourceExhausted, "too many concurrent logins for the server's open file limit");
   return Async<T>::pending([this, begin = std::move(begin)](typename Async<T>::Callback callback) {
     const std::uint64_t number = ++last_;
     const auto done = std::make_shared<typename Async<T>::Callback>(std::move(callback));

@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 #include <unordered_map>
+#include <utility>
 
 #include <discovery/async.h>
 
@@ -48,6 +49,11 @@ class Logins {
   /// What a proof says of somebody, by a method that need not be the state's.
   Async<auth::Proven> prove(model::AuthMethodPtr method, std::string bearer, auth::OidcFlow flow = {});
 
+  /// Each may hold a connection to its provider.
+  std::size_t under_way() const noexcept { return under_way_.size(); }
+  /// `has_descriptor` is asked for each login, which otherwise gets kResourceExhausted.
+  void set_budget(std::function<bool()> has_descriptor) { has_descriptor_ = std::move(has_descriptor); }
+
  private:
   struct UnderWay {
     std::unique_ptr<auth::Login> login;
@@ -69,6 +75,7 @@ class Logins {
   const state::Store& state_;
   const std::string datacenter_;
   const Propose propose_;
+  std::function<bool()> has_descriptor_;
   const std::unique_ptr<auth::Providers> providers_;
   std::unordered_map<std::uint64_t, UnderWay> under_way_;
   std::list<Flow> flows_;  ///< the oldest first
