@@ -29,6 +29,8 @@ from rpc import Caller, pack
 SERVER, CLIENT = "127.0.0.11", "127.0.0.12"
 FEW_FILES = 512  # also bounds the HTTP and gRPC connections
 NEVER = 1 << 40  # an index
+WAITS = f"/v1/catalog/nodes?index={NEVER}"
+TCP_TABLE = pathlib.Path("/proc/net/tcp")
 LIVE = "/v1/internal/ui/live"
 
 
@@ -77,9 +79,9 @@ class Crowd(contextlib.ExitStack):
             line.sendall(data)
         return line
 
-    def ask(self, address, token, path, method="GET"):
+    def ask(self, address, token, path, method="GET", source=""):
         head = f"{method} {path} HTTP/1.1\r\nHost: a\r\nConnection: close\r\nX-Consul-Token: {token}\r\n"
-        return self.send(address, 8500, head.encode() + b"Content-Length: 2\r\n\r\n{}")
+        return self.send(address, 8500, head.encode() + b"Content-Length: 2\r\n\r\n{}", source)
 
 
 def read_until(line, wanted):
@@ -191,17 +193,18 @@ def streams():
         eventually("their places are free", lambda: b'"version"' in first_result(SERVER, path, ""))
 
 
-def rpc_calls(requests):
+def rpc_calls(requests, **more):
     """A yamux connection with a blocking call for each method and token."""
     data = [b"\x04"]
     for stream, (method, token) in zip(itertools.count(1, 2), requests):
-        message = pack({"ServiceMethod": method, "Seq": 1}) + pack({"Datacenter": "dc1", "Token": token, "MinQueryIndex": NEVER})
+        arguments = {"Datacenter": "dc1", "Token": token, "MinQueryIndex": NEVER, **more}
+        message = pack({"ServiceMethod": method, "Seq": 1}) + pack(arguments)
         data.append(struct.pack(">BBHII", 0, 0, 1, stream, len(message)) + message)
     return b"".join(data)
 
 
-def waiting_queries():
-    return next((row["Value"] for row in call(SERVER, "agent/metrics")["Gauges"] if row["Name"].endswith("queries_waiting")), 0)
+def gauge(name):
+    return next((row["Value"] for row in call(SERVER, "agent/metrics")["Gauges"] if row["Name"].endswith(name)), 0)
 
 
 def rpc_methods():
@@ -227,7 +230,7 @@ def rpc_methods():
         for method in RPC_METHODS:
             if re.search("List|Roots|Get|Nodes|Dump", method):
                 expect(f"{method} with a token", "too many" not in ask(ROOT_TOKEN, method))
-        expect("no method has taken from the reserved half", waiting_queries() <= 50_000)
+        expect("no method has taken from the reserved half", gauge("queries_waiting") <= 50_000)
         expect_served(SERVER, "RPC calls wait")
     with step("snapshot connections"), Crowd() as crowd:
         def save(token):
@@ -280,30 +283,128 @@ def grpc_services():
         expect("a subscription", b"serfHealth" in read_until(line, b"serfHealth"))
 
 
+def rpc_is_served(caller, token=ROOT_TOKEN):
+    with contextlib.suppress(OSError, EOFError):
+        return "Nodes" in caller.call("Catalog.ListNodes", Datacenter="dc1", Token=token)
+    return False
+
+
+def saves_snapshot():
+    return attempt(SERVER, "GET", f"/v1/snapshot?token={ROOT_TOKEN}", timeout=2).status == 200
+
+
 def open_files():
     start(SERVER, files=FEW_FILES)
-    with step("all ports together leave file descriptors"), Crowd() as crowd:
+
+    def expect_room_for_watches(crowd):
+        for number in range(FEW_FILES * 3 // 4):
+            head = read_until(crowd.ask(SERVER, ROOT_TOKEN, "/v1/watch"), b"\n")
+            if b" 200 " not in head:
+                expect(f"watch {number}", head, b"200")
+                break
+
+    with step("one port may use the file descriptors that the others leave"), Crowd() as crowd:
+        expect_room_for_watches(crowd)
+    with step("a request that gives way gets 429"), Crowd() as crowd:
+        until("the earlier connections have ended", lambda: gauge("http.connections") < 3)
+        first = [crowd.ask(SERVER, "", WAITS) for _ in range(16)]  # some on each event loop
+        until("they wait", lambda: gauge("queries_waiting") >= len(first))
         for _ in range(FEW_FILES):
+            read_until(crowd.ask(SERVER, "", "/v1/watch"), b"\n")
+        ended = select.select(first, [], [], PATIENCE)[0]
+        expect("the statuses", {read_until(line, b"\n")[:12] for line in ended}, {b"HTTP/1.1 429"})
+    with step("all ports together leave file descriptors"), Crowd() as crowd:
+        earlier = Caller(SERVER, 8300)
+        expect("an RPC call", rpc_is_served(earlier))
+        for number in range(FEW_FILES):
+            crowd.send(SERVER, 8300, b"\0", f"127.0.{1 + number // 200}.{1 + number % 200}")
             crowd.send(SERVER, 8502, grpc_calls([]))
             crowd.send(SERVER, 8600, b"")
-            crowd.ask(SERVER, "", f"/v1/catalog/nodes?index={NEVER}")
-        eventually("a snapshot", lambda: attempt(SERVER, "GET", f"/v1/snapshot?token={ROOT_TOKEN}", timeout=2).status == 200, 4)
+            crowd.ask(SERVER, "", WAITS)
+        eventually("a snapshot", saves_snapshot, 4)
+        eventually("a new RPC connection", lambda: rpc_is_served(Caller(SERVER, 8300)))
+        expect("the earlier one", rpc_is_served(earlier))
+        until("the ports have accepted all", lambda: not any(
+            row[3] == "0A" and not row[4].endswith(":00000000") for row in map(str.split, TCP_TABLE.read_text().splitlines())))
+        eventually("a write", lambda: call(SERVER, "kv/served", 1))
+        expect_room_for_watches(crowd)
+
+
+def server_port():
+    start(SERVER, "-hcl=limits { rpc_max_conns_per_client = 4 }")
+    with step("RPC connections without a valid token give way to others from their address"):
+        callers = [Caller(SERVER, 8300) for _ in range(4)]
+        with doomed_token() as token:
+            served = [rpc_is_served(*pair) for pair in zip(callers, (ROOT_TOKEN, "", STRANGER, token), strict=True)]
+            expect("the first calls", served, [True, True, False, True])
+
+        def add_caller():
+            callers.append(Caller(SERVER, 8300))
+            return rpc_is_served(callers[-1])
+
+        for _ in range(3):
+            eventually("a newcomer with a token", add_caller)
+        expect("the limit holds for them", add_caller(), False)
+        expect("the earlier connections", [rpc_is_served(one) for one in callers[:4]], [True, False, False, False])
+
+
+def logins():
+    start(SERVER, files=FEW_FILES // 2)
+    with step("logins at a silent provider leave file descriptors"), Crowd() as crowd:
+        provider = crowd.enter_context(socket.create_server((SERVER, 0), backlog=FEW_FILES))
+        jwt = "e30.e30.AAAA"
+        wait_for("a root", lambda: call(SERVER, "connect/ca/roots")["Roots"])
+        config = {"Host": f"https://{SERVER}:{provider.getsockname()[1]}", "ServiceAccountJWT": jwt,
+                  "CACert": call(SERVER, "connect/ca/roots")["Roots"][0]["RootCert"]}
+        expect("the method", bool(call(SERVER, "acl/auth-method", {"Name": "k", "Type": "kubernetes", "Config": config})))
+        flood = rpc_calls([("ACL.Login", "")] * 300, Auth={"AuthMethod": "k", "BearerToken": jwt})
+        expect("a limit", b"concurrent logins" in read_until(crowd.send(SERVER, 8300, flood), b"concurrent logins"))
+        expect("a snapshot", saves_snapshot())
+
+
+def process_monitors():
+    start(SERVER, '-hcl=acl { default_policy = "allow" }')
+    with step("process monitors"), socket.socket(type=socket.SOCK_DGRAM) as beacon:
+        beacon.bind(("127.0.0.1", 0))
+        connection, port, proof = connect(SERVER), beacon.getsockname()[1], "p" * 16
+
+        def monitor(token):
+            session = exchange(connection, "PUT", "/v1/session/create", {"NodeChecks": []}).value["ID"]
+            with Crowd() as crowd:
+                line = crowd.ask(SERVER, token, f"/v1/session/monitor/{session}?port={port}&proof={proof}", "PUT")
+                if beacon in select.select([beacon, line], [], [], PATIENCE)[0]:
+                    beacon.sendto(proof.encode(), beacon.recvfrom(64)[1])
+                return int(read_until(line, b"\n").split()[1])
+
+        expect("a limit", any(monitor("") == 429 for _ in range(1025)))
+        expect("one with a token", monitor(ROOT_TOKEN), 200)
 
 
 def shared_address():
     start(SERVER, per_address=20)
-    waits = f"/v1/catalog/nodes?index={NEVER}"
-    with step("connections without a valid token give way to others from their address"), Crowd() as earlier:
-        waiting = earlier.ask(SERVER, ROOT_TOKEN, waits)
-        for request in (f"GET {waits} HTTP/1.1", f"GET /v1/status/leader?token={STRANGER} HTTP/1.1"):
+    with step("connections without a valid token do not lock out their address"), Crowd() as earlier:
+        waiting = earlier.ask(SERVER, ROOT_TOKEN, WAITS)
+        for request in (f"GET {WAITS} HTTP/1.1", f"GET /v1/status/leader?token={STRANGER} HTTP/1.1"):
             with Crowd() as crowd:
                 for _ in range(30):
                     crowd.send(SERVER, 8500, f"{request}\r\nHost: a\r\n\r\n".encode())
                 expect_served(SERVER, f"{request} holds the address")
         expect("the blocking query", still_open({"open": waiting}, 0.1), ["open"])
+    with step("new connections do not either"), Crowd() as crowd:
+        for _ in range(20):
+            crowd.ask(SERVER, "", WAITS, source="127.0.1.1")
+        expect("a read", b" 200 " in read_until(crowd.ask(SERVER, ROOT_TOKEN, "/v1/kv/x", source="127.0.1.1"), b"\n"))
+    with step("a newcomer without a token displaces nobody"), Crowd() as crowd:
+        head = f"PUT /v1/kv/x?token={ROOT_TOKEN} HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n"
+        uploads = {number: crowd.send(SERVER, 8500, head.encode() + b"1", "127.0.1.2") for number in range(20)}
+        still_open(uploads, 1.5)
+        expect("its status", b" 429 " in read_until(crowd.ask(SERVER, "", "/v1/kv/x", source="127.0.1.2"), b"\n"))
+        for line in uploads.values():
+            line.sendall(b"2")
+            expect("an upload", b" 200 " in read_until(line, b"\n"))
     with step("callers with a token still get 429"), Crowd() as crowd:
         time.sleep(0.5)
-        still_open({number: crowd.ask(SERVER, ROOT_TOKEN, waits) for number in range(30)}, 1.5)
+        still_open({number: crowd.ask(SERVER, ROOT_TOKEN, WAITS) for number in range(30)}, 1.5)
         expect("the status", attempt(SERVER, "GET", f"/v1/kv/x?token={ROOT_TOKEN}").status, 429)
 
 
@@ -347,6 +448,28 @@ def default_allow():
             session = attempt(SERVER, "PUT", "/v1/session/create", {"NodeChecks": []}).value["ID"]
             attempt(SERVER, "PUT", f"/v1/session/destroy/{session}")
         eventually("the lines", lambda: sum('"session.delete"' in line for line in audit_lines(SERVER)) == 3)
+
+
+def client_rate():
+    start(SERVER)
+    known, new = (call(SERVER, "acl/token", {"Policies": [{"Name": "builtin/global-read-only"}]})["SecretID"] for _ in range(2))
+    start(CLIENT, "-hcl=limits { rpc_rate = 0.001 rpc_max_burst = 100 }")
+
+    def read(token):
+        return attempt(CLIENT, "GET", f"/v1/kv/x?token={token}").status
+
+    with step("the RPC rate of a client agent"):
+        owner = call(SERVER, "acl/token", {"ServiceIdentities": [{"ServiceName": "web"}]})["SecretID"]
+        call(CLIENT, "agent/service/register", {"Name": "web", "Check": {"TTL": "1h", "Status": "passing"}}, token=owner)
+        eventually("the service", lambda: call(SERVER, "health/service/web?passing"))
+        expect("the first read", read(known), 200)
+        expect("the limit", [read(token) for token in ["", STRANGER] * 60][-2:], [429] * 2)
+        expect("a token that the agent has not seen", read(new), 200)
+        expect("invented tokens", [read(f"invented-{number}") for number in range(20)][-1], 429)
+        expect("tokens that it has seen", [read(known), read(new)], [200] * 2)
+        expect("their limit", [read(known) for _ in range(20)][-1], 429)
+        call(CLIENT, "agent/check/fail/service:web", {})
+        eventually("the agent's own sync", lambda: call(SERVER, "health/service/web?passing") == [])
 
 
 def rates():
@@ -403,7 +526,8 @@ def disk():
 
 
 SCENARIOS = {one.__name__: one for one in (http_routes, streams, rpc_methods, grpc_services, open_files, shared_address,
-                                           http_memory, rpc_buffers, default_allow, rates, refusals, disk)}
+                                           server_port, logins, process_monitors, http_memory, rpc_buffers, default_allow,
+                                           client_rate, rates, refusals, disk)}
 
 
 def play(name):
