@@ -126,6 +126,13 @@ def check_unusable_installations():
         text = outcome(SPARE, "discoveryd secure -install unusable/server-1")
         expect(f"{setting} with mode {mode} is refused", cause in text and text.endswith("failed\n"), seen=text)
         shell(SPARE, "rm /etc/discoveryd/own.hcl; test ! -e /etc/discoveryd/agent.pem")
+    text = outcome(SPARE, "flock /etc/discoveryd discoveryd secure -install unusable/server-1")
+    expect("a second installation is refused", "another `secure -install` is running" in text, seen=text)
+    own = 'data_dir = "/srv/data"\ntls { https { ca_file = "/etc/discoveryd/ca.pem" } }'
+    installed.with_name("own.hcl").write_text(own)
+    text = outcome(SPARE, "discoveryd secure -install unusable/server-1")
+    expect("own files see the new certificates", "ReadWritePaths" in text and "No such file" not in text, seen=text)
+    installed.with_name("own.hcl").unlink()
     expect("refused files were never in place", installed.stat().st_ctime_ns, changed_at)
 
 

@@ -2,6 +2,7 @@
 
 #include <grp.h>
 #include <pwd.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -84,6 +85,11 @@ fs::path next_previous(const fs::path& folder) {
   return folder / kPrevious / std::to_string(number);
 }
 
+void replace_all(std::string& text, const std::string& from, const std::string& to) {
+  for (std::size_t at = text.find(from); at != std::string::npos; at = text.find(from, at + to.size()))
+    text.replace(at, from.size(), to);
+}
+
 /// agent.hcl replaces the package's file, which an upgrade might bring back if it were removed.
 /// Paths in the configuration are changed to `target`.
 Result<Files> read_files(const std::string& folder, const agent::Config& config, const char* target) {
@@ -96,9 +102,7 @@ Result<Files> read_files(const std::string& folder, const agent::Config& config,
     const bool is_config = path.extension() == ".hcl" || path.extension() == ".json";
     Result<std::string> text = is_config ? read_file(path) : read_bytes(path);
     if (!text.ok()) return text.status();
-    for (std::size_t at = text->find(old_path); is_config && at != std::string::npos;
-         at = text->find(old_path, at + new_path.size()))
-      text->replace(at, old_path.size(), new_path);
+    if (is_config) replace_all(*text, old_path, new_path);
     const fs::path name = path.filename() == "agent.hcl" ? kMainFile : path.filename();
     if (!files.emplace(name, *std::move(text)).second)
       return invalid_argument("agent.hcl is installed as discoveryd.hcl: rename " + folder +
@@ -226,6 +230,27 @@ class Staging {
   const fs::path path_ = kStaging;
 };
 
+/// Stages one of the operator's files with its permissions, so that it names the new certificates.
+Status stage_own_file(const Staging& staging, const fs::path& path) {
+  const std::string installed = std::string("\"") + kConfigDirectory + "/";
+  const fs::path staged = kStaging / path.filename();
+  struct stat facts {};
+  const bool is_config = path.extension() == ".hcl" || path.extension() == ".json";
+  const bool is_file = is_config && ::stat(path.c_str(), &facts) == 0 && S_ISREG(facts.st_mode);
+  Result<std::string> text = is_file ? is_config ? read_file(path) : read_bytes(path) : std::string();
+  if (!text.ok()) return text.status();
+  const std::string before = *text;
+  for (const char* name : {"ca.pem\"", "agent.pem\"", "agent-key.pem\""})
+    replace_all(*text, installed + name, std::string("\"") + kStaging + "/" + name);
+  if (*text == before) {
+    fs::create_symlink(path, staged);
+    return {};
+  }
+  Status status = staging.write({{path.filename(), *text}}, {facts.st_uid, facts.st_gid});
+  if (status.ok()) fs::permissions(staged, fs::status(path).permissions());
+  return status;
+}
+
 /// Returns the configuration that the files in `folder` would give together with the operator's, if it is
 /// valid.
 Result<agent::Config> try_files(Context& context, const std::string& folder, const agent::Config& config,
@@ -234,8 +259,8 @@ Result<agent::Config> try_files(Context& context, const std::string& folder, con
   if (!files.ok()) return files.status();
   const Staging staging;
   for (const fs::path& path : entries_of(kConfigDirectory)) {
-    if (path != kStaging && !files->contains(path.filename()))
-      fs::create_symlink(path, kStaging / path.filename());
+    if (path == kStaging || files->contains(path.filename())) continue;
+    if (Status status = stage_own_file(staging, path); !status.ok()) return status;
   }
   Status status = staging.write(*files, owner);
   if (status.ok()) status = validate_as(context, owner);
@@ -348,6 +373,10 @@ Status install_agent(Context& context, const std::string& folder, const ApiClien
   }
   const Result<Owner> owner = unit_user();
   if (!owner.ok()) return owner.status();
+  const auto lock = env::PosixFiles().lock_directory(kConfigDirectory);
+  if (lock.status().code() == Code::kUnavailable)
+    return {Code::kUnavailable, "another `secure -install` is running"};
+  if (!lock.ok()) return lock.status();
   const Result<agent::Config> config = read_agent_config(folder),
                               installed = read_agent_config(kConfigDirectory);
   if (!config.ok()) return config.status();
