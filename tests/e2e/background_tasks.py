@@ -324,16 +324,24 @@ def check_cached_tokens():
     client = client_of(server, acl={**ACL, "token_ttl": "1h", "down_policy": "deny"})
     client.write("agent/service/register", {"Name": "web"})
 
-    def cached_token():
+    def cached_token(agent=client):
         token = server.write("acl/token", {"Policies": [{"Name": "global-management"}]})
-        client.write("agent/checks", method="GET", token=token["SecretID"])
+        agent.write("agent/checks", method="GET", token=token["SecretID"])
         return f"acl/token/{token['AccessorID']}", token["SecretID"]
 
-    for path in "agent/maintenance", "agent/service/maintenance/web":
+    lazy = client_of(server, acl={**ACL, "token_ttl": "0s", "down_policy": "async-cache"})
+    secondary = Node(acl={**ACL, "tokens": {"agent": "root", "replication": "root"}}, datacenter="dc2",
+                     primary_datacenter="dc1", retry_join_wan=[server.address])
+    until("the secondary resolves tokens", lambda: secondary.ask("GET", "agent/self").status, 200)
+    client.write("agent/service/maintenance/web?enable=true")
+    for agent, path in ((client, "maintenance"), (client, "service/maintenance/web"), (lazy, "maintenance"),
+                        (client, "check/deregister/_service_maintenance:web"), (secondary, "maintenance")):
         for method, body in ("DELETE", None), ("PUT", {"Policies": []}):
-            record, secret = cached_token()
+            record, secret = cached_token(agent)
             server.write(record, body, method)
-            expect(f"{path} after a {method} of the token", client.ask("PUT", f"{path}?enable=true", token=secret).status, 403)
+            status = agent.ask("PUT", f"agent/{path}?enable=true", token=secret).status
+            expect(f"{path} at {agent.name} after a {method} of the token", status, 403)
+    client.write("agent/service/maintenance/web?enable=false")
     _, secret = cached_token()
     server.process.kill()
     client.write("agent/maintenance?enable=true", token=secret)

@@ -220,7 +220,7 @@ void AntiEntropy::save_central_maintenance(SyncUnit& unit, UniqueFunction<void(c
           await(own_.apply(require_absent(*check)),
                 [this, &unit, check, done = std::move(done)](const Result<model::Outcome>& outcome) mutable {
                   const Status status = transaction_status(outcome);
-                  if (outcome.ok() && !outcome->result && !is_denied(status))
+                  if (outcome.ok() && status.message().ends_with("index is stale"))
                     state_.keep_central_maintenance(unit, {check});
                   done(status);
                 });

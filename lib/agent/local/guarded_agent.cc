@@ -184,10 +184,9 @@ Async<Unit> GuardedAgent::register_check(model::CheckSpec spec, Call call) {
 }
 
 Async<Unit> GuardedAgent::deregister_check(std::string id, Call call) {
-  return as_caller<Unit>(callers_, call, [this, id, call](const Identity& who) -> Async<Unit> {
-    const Status status = may_use_check(who, Access::kWrite, id);
-    return status.ok() ? agent_.deregister_check(id, call) : Async<Unit>(status);
-  });
+  return as_verified_caller(
+      callers_, call, [this, id](const Identity& who) { return may_use_check(who, Access::kWrite, id); },
+      [this, id, call] { return agent_.deregister_check(id, call); });
 }
 
 Async<Unit> GuardedAgent::update_check(std::string id, std::string status, std::string output, Call call) {

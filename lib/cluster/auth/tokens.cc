@@ -119,7 +119,8 @@ Async<acl::IdentityPtr> Tokens::identify(const std::string& secret) {
 
 Async<acl::IdentityPtr> Tokens::verify(const std::string& secret) {
   const Known* const known = find(secret);
-  if (known == nullptr || env_.clock().monotonic() >= known->until) return identify(secret);
+  if (known == nullptr || (env_.clock().monotonic() >= known->until && options_.down_policy != "async-cache"))
+    return identify(secret);
   return Async<acl::IdentityPtr>::pending([this, secret](Async<acl::IdentityPtr>::Callback done) {
     constexpr Duration kTimeout = std::chrono::seconds(1);
     fetch(secret, kTimeout)

@@ -313,7 +313,10 @@ Async<model::Answer> Server::query_for_caller(model::Query&& query, model::Read&
   }
   if (auto who = metrics_.time_token([&] { return access_.identify(read.call.token); }); who.ok())
     return query_if_permitted(*std::move(who), std::move(query), std::move(read));
-  Async<acl::IdentityPtr> stranger = identify(read.call.token);
+  const bool verifies = std::holds_alternative<model::GetIdentity>(query) &&
+                        read.consistency == Consistency::kConsistent && !access_.has_tokens();
+  Async<acl::IdentityPtr> stranger =
+      verifies ? access_.verify_at_primary(read.call.token) : identify(read.call.token);
   return base::and_then_at_once<model::Answer>(
       std::move(stranger),
       [this, query = std::move(query), read = std::move(read)](acl::IdentityPtr who) mutable {

@@ -77,6 +77,8 @@ class AccessControl {
   /// Who has a token; nobody in particular has an empty one. Null if everybody may do everything. Costs a
   /// look at a table for one that was seen lately. kUnauthenticated ("ACL not found"), kPermissionDenied.
   Result<acl::IdentityPtr> identify(const std::string& secret);
+  /// See auth::Tokens::verify(). REQUIRES: !has_tokens().
+  Async<acl::IdentityPtr> verify_at_primary(const std::string& secret) { return primarys_.verify(secret); }
   /// The same, but of a token that is not known here those are asked who may know better: the primary
   /// datacenter, or the leader of a server that `follows`, who may just have made it.
   Async<acl::IdentityPtr> resolve(const std::string& secret, bool follows);
