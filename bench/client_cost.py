@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What the README's program costs with discovery::client and with discovery::discovery, built by FetchContent.
+"""What tests/install/client/watch.cc costs with discovery::client and with discovery::discovery, built by FetchContent.
 
     bench/client_cost.py [--build-type Release] [--jobs 2]
 
@@ -33,7 +33,7 @@ def measure(folder: pathlib.Path, library: str, build_type: str, jobs: int) -> t
     """Returns the CPU seconds of configuring and building, and the bytes of the stripped program."""
     build, before = folder / library, children_seconds()
     run("cmake", "-G", "Ninja", "-S", f"{ROOT}/tests/install/client", "-B", build, f"-DCMAKE_BUILD_TYPE={build_type}",
-        f"-DDISCOVERY_URL=file://{folder}/repository", f"-DREADME_PROGRAM={folder}/watch.cc")
+        f"-DDISCOVERY_URL=file://{folder}/repository", "-DWATCH_PROGRAMS=ON")
     run("cmake", "--build", build, "--parallel", jobs, "--target", f"watch_{library}")
     seconds = children_seconds() - before
     run("strip", build / f"watch_{library}")
@@ -48,7 +48,7 @@ def main() -> int:
     parser.add_argument("--jobs", type=int, default=2)
     options = parser.parse_args()
     with tempfile.TemporaryDirectory() as folder:
-        run(f"{ROOT}/tests/install/readme_program.sh", folder)
+        run(f"{ROOT}/tests/install/snapshot_repository.sh", folder)
         client, full = (measure(pathlib.Path(folder), library, options.build_type, options.jobs)
                         for library in ("client", "discovery"))
     time, size = client[0] / full[0], client[1] / full[1]

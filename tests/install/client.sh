@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the README's program by FetchContent on a minimal Debian 12 with only the client's packages, and runs it. Needs root.
+# Builds client/watch.cc by FetchContent on a minimal Debian 12 with only the client's packages, and runs it. Needs root.
 #   tests/install/client.sh      the daemon is that of build/quick, or of DISCOVERY_PRESET
 # The installation is kept in the cache directory. DEBIAN_MIRROR overrides debootstrap's mirror.
 set -euo pipefail
@@ -22,11 +22,11 @@ for header in absl re2 leveldb nettle nghttp2 expat.h yaml.h libdeflate.h; do
   [ ! -e "$system/usr/include/$header" ] || fail "the root has $header"
 done
 rm -rf "$system/src"
-tests/install/readme_program.sh "$system/src"
+tests/install/snapshot_repository.sh "$system/src"
 
 inside=(chroot "$system" env -i HOME=/root PATH=/usr/bin)
 "${inside[@]}" cmake -S /src/repository/tests/install/client -B /src/build \
-  -DDISCOVERY_URL=file:///src/repository -DREADME_PROGRAM=/src/watch.cc
+  -DDISCOVERY_URL=file:///src/repository -DWATCH_PROGRAMS=ON
 if said=$("${inside[@]}" cmake --build /src/build --target watch_discovery 2>&1); then fail "the full library builds"; fi
 [[ $said == *'were not found: '*LevelDB*RE2* ]] || fail "the full library does not name its missing packages: $said"
 for target in watch_client client; do
@@ -34,5 +34,5 @@ for target in watch_client client; do
 done
 
 tests/install/with_agent.py "${inside[@]}" /src/build/client
-tests/install/readme_watch.py "${inside[@]}" /src/build/watch_client
+tests/install/run_watch.py "${inside[@]}" /src/build/watch_client
 echo "client: ok"

@@ -20,10 +20,10 @@ target_link_libraries(client PRIVATE discovery::client $<$<BOOL:${BOTH_LIBRARIES
 add_executable(backend backend.cc)
 target_link_libraries(backend PRIVATE discovery::client)
 
-# The README's program, with either library.
-if(README_PROGRAM)
+# The same program with either library.
+if(WATCH_PROGRAMS)
   foreach(library client discovery)
-    add_executable(watch_${library} EXCLUDE_FROM_ALL "${README_PROGRAM}")
+    add_executable(watch_${library} EXCLUDE_FROM_ALL watch.cc)
     target_link_libraries(watch_${library} PRIVATE discovery::${library})
   endforeach()
 endif()

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Runs the README's program beside an agent on the default port, in a network of its own. Needs root.
+"""Runs client/watch.cc beside an agent on the default port, in a network of its own. Needs root.
 
-    tests/install/readme_watch.py COMMAND...
+    tests/install/run_watch.py COMMAND...
 """
 
 import pathlib
