@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Writes docs/configuration.md from the tables in lib/agent/config, and docs/commands.md from the daemon's help."""
+"""Writes docs/configuration.md from the tables in lib/agent/config, docs/commands.md from the daemon's help,
+and docs/http-routes.md from the route tables."""
 
 import argparse
 import re
@@ -7,6 +8,7 @@ import subprocess
 import sys
 
 import config_reference
+import route_reference
 from config_reference import ROOT, read, table
 
 INTRODUCTION = """# Commands
@@ -82,6 +84,7 @@ def main() -> None:
     pages = {
         "docs/configuration.md": config_reference.render(read("lib/agent/config/descriptions.txt")),
         "docs/commands.md": render_commands(arguments.daemon),
+        "docs/http-routes.md": route_reference.render(read(route_reference.DESCRIPTIONS), read(route_reference.RIGHTS)),
     }
     for path, text in pages.items():
         if not arguments.check:
