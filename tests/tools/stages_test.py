@@ -1,4 +1,4 @@
-"""CI's report must not lose a failure."""
+"""CI's report must not lose a failure, and .ci/long selects the stages that it is asked for."""
 
 import subprocess
 import unittest
@@ -21,3 +21,24 @@ class StagesTest(unittest.TestCase):
                 command = ["bash", "-uc", f"source .ci/stages.sh; {script}; report"]
                 run = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
                 self.assertEqual((run.returncode, run.stdout.splitlines()[-1]), (status, last_line))
+
+
+def listed(*names):
+    output = subprocess.check_output([ROOT / ".ci/long", "--list", *names], text=True, stderr=subprocess.DEVNULL)
+    return [line.split(None, 2) for line in output.splitlines()]
+
+
+class LongStagesTest(unittest.TestCase):
+    def test_each_stage_has_two_lines(self):
+        table = (ROOT / ".ci/long").read_text().split('table="')[1].split('"')[0]
+        self.assertRegex(table, r"\A(\n\[\w+\]\n(\S+ +[A-Z0-9].*\n  \S+ +\S.*\n)+)+\Z")
+
+    def test_names_are_unambiguous(self):
+        groups, stages, _ = zip(*listed(), strict=True)
+        self.assertCountEqual([*set(groups), *stages], {*groups, *stages})
+
+    def test_a_group_selects_each_of_its_stages_once(self):
+        self.assertEqual([row[1] for row in listed("fuzz", "sanitizers")], ["fuzz", "asan-ubsan", "tsan", "tsan-daemon"])
+
+    def test_an_unknown_name_is_refused(self):
+        self.assertRaises(subprocess.CalledProcessError, listed, "mesh", "absent")
