@@ -113,6 +113,7 @@ for program in "$readers"/programs/*; do
   said=$(timeout 60 "$program" 2>&1) || fail "$(basename "$program") failed: $said"
   echo "install: $(basename "$program"): $(tail -n 1 <<<"$said")"
 done
+"$here/readme.sh" "$work/static" || fail "the README's program does not work"
 "$here/docs.py" "$work/static/include" "$build/discoveryd" || fail "the documentation shows what does not work"
 
 # --- as a part of the host's build -------------------------------------------------------------------------------------
