@@ -19,6 +19,7 @@ namespace {
 /// When an answer comes at once and says nothing new, the next one is asked for only after this.
 constexpr Duration kNothingNew = std::chrono::milliseconds(100);
 constexpr Duration kPolling = std::chrono::seconds(1);
+constexpr Duration kPauseTick = std::chrono::seconds(1);
 
 /// By so much the other side may have begun a wait before its word of that is here.
 constexpr Duration kHeadStart = std::chrono::milliseconds(100);
@@ -286,6 +287,8 @@ void SharedWaits::wait(const model::Query& query, const model::Read& read,
 
 void SharedWaits::board(std::uint64_t number, const std::string& key, const model::Query& query,
                         const model::Read& read) {
+  detect_pause();
+  if (!ticked_at_) tick_later();
   Waiter& waiter = waiters_.at(number);
   std::shared_ptr<Flight>& open = open_[key];
   const bool begins = !open || open->due > waiter.due || (read.compares_rows && !open->read.compares_rows);
@@ -294,6 +297,7 @@ void SharedWaits::board(std::uint64_t number, const std::string& key, const mode
   flight->waiters.insert(number);
   flight->lingering.reset();
   if (!begins) return;
+  flight->pauses = pauses_;
   flight->read.wait = std::max(flight->due - env_.clock().monotonic(), Duration(1));
   flight->read.call.stop = flight->stop.get_token();
   ask_(flight->query, flight->read,
@@ -314,7 +318,7 @@ void SharedWaits::land(const std::shared_ptr<Flight>& flight, const Result<model
       answered.push_back(std::move(waiters_.extract(number).mapped().done));
     }
   }
-  if (goes_on && answer.ok() && !answered.empty()) {
+  if (goes_on && answer.ok() && !answered.empty() && flight->pauses == pauses_) {
     go_on(flight, answer->meta.index);
   } else if (goes_on) {
     abandon(*flight);
@@ -329,6 +333,23 @@ void SharedWaits::go_on(const std::shared_ptr<Flight>& flight, Index index) {
   if (!open_.try_emplace(flight->key, flight).second) return abandon(*flight);
   flight->lingering = env_.make_timer();
   flight->lingering->start(kLinger, [this, &unwanted = *flight] { abandon(unwanted); });
+}
+
+/// After the process was paused, old replies may wait in the socket. New callers must not share them.
+void SharedWaits::detect_pause() {
+  const Duration now = env_.clock().monotonic();
+  if (!ticked_at_ || now - *ticked_at_ < 2 * kPauseTick) return;
+  ticked_at_ = now;
+  ++pauses_;
+  open_.clear();
+}
+
+void SharedWaits::tick_later() {
+  ticked_at_ = env_.clock().monotonic();
+  ticker_->start(kPauseTick, [this] {
+    detect_pause();
+    open_.empty() && waiters_.empty() ? ticked_at_.reset() : tick_later();
+  });
 }
 
 void SharedWaits::give_up(std::uint64_t number) {

@@ -72,6 +72,7 @@ class SharedWaits {
     std::stop_source stop{};
     std::set<std::uint64_t> waiters{};
     std::unique_ptr<env::Timer> lingering{};
+    std::uint64_t pauses = 0;  ///< `pauses_` at its start
   };
   struct Waiter {
     Duration due{};
@@ -87,12 +88,17 @@ class SharedWaits {
   void give_up(std::uint64_t number);
   void abandon(Flight& flight);
   void close(const Flight& flight);
+  void detect_pause();
+  void tick_later();
 
   env::Env& env_;
   const Wait ask_;
   std::uint64_t last_number_ = 0;
   std::map<std::uint64_t, Waiter> waiters_;
   std::map<std::string, std::shared_ptr<Flight>> open_;  ///< that others may join
+  const std::unique_ptr<env::Timer> ticker_ = env_.make_timer();
+  std::optional<Duration> ticked_at_;  ///< set while `ticker_` runs
+  std::uint64_t pauses_ = 0;
   base::Lifetime lifetime_;
 };
 

@@ -55,5 +55,28 @@ TEST_CASE("Who waits alike shares a call, and keeps his own time", "[rpc][sharin
   CHECK(ended == "bce");
 }
 
+TEST_CASE("A wait shares no call from before a pause of the process", "[rpc]") {
+  env::Simulation world(1);
+  env::SimEnv& machine = world.add_env("one");
+  std::deque<SharedWaits::Answered> calls;
+  SharedWaits waits(
+      machine, [&](const model::Query&, const model::Read&, auto done) { calls.push_back(std::move(done)); });
+  const auto wait = [&] {
+    model::Read read;
+    read.min_index = 5;
+    read.wait = std::chrono::minutes(5);
+    waits.wait(model::GetKey{"k"}, read, [](const auto&) {});
+  };
+  wait();
+  world.run_for(20s);
+  wait();
+  CHECK(calls.size() == 1);
+  world.pause(machine, 20s);
+  machine.post(wait);
+  world.run_for(21s);
+  wait();
+  CHECK(calls.size() == 2);
+}
+
 }  // namespace
 }  // namespace discovery::rpc
