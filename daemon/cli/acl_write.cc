@@ -100,9 +100,14 @@ class Links {
 class AclWrite final : public AclCommand {
  public:
   AclWrite(AclKind kind, bool creates)
-      : AclCommand(kind, creates ? "create" : "update",
-                   (creates ? "Creates a new " : "Updates an existing ") + std::string(text_of(kind).noun) +
-                       (creates ? "." : ". Fields without a flag stay unchanged.")),
+      : AclCommand(
+            kind, creates ? "create" : "update",
+            (creates ? "Creates a new " : "Updates an existing ") + std::string(text_of(kind).noun) +
+                (creates ? "." : ". Fields without a flag stay unchanged.") +
+                (!creates && kind == AclKind::kToken
+                     ? "\n  A flag for policies, roles or identities replaces the token's list of them."
+                       "\n  To add to a list, use the flag's -append- form."
+                     : "")),
         creates_(creates) {}
 
  private:

@@ -111,7 +111,7 @@ class SnapshotSave final : public Command {
            "\n"
            "  Saves a point-in-time snapshot of the servers' state: catalog, keys, sessions,\n"
            "  certificate authority and more. The file is verified before it gets its final name.\n"
-           "  Consul can restore it too.\n"
+           "  Consul 1.16 can restore it too, unless it holds data of a later feature level.\n"
            "\n"
            "      $ discoveryd snapshot save backup.snap\n";
   }
