@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Checks this build against each release that has a folder here: its data directories open with the same answers, and its
-# examples compile and run unchanged. Needs root. docs/versioning.md says how to add a release.
+# examples compile and run unchanged. Needs root. tests/README.md says how to add a release.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 work=$(mktemp -d)
