@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures balanced calls beside round robin and a sidecar Envoy, in an empty network namespace. Needs root.
 
-    bench/calls.py build/release/bench/calls_bench --envoy PATH [--only NAME] [--plot docs/images/balancing.svg]
+    bench/calls.py build/release/bench/calls_bench --envoy PATH [--only NAME] [--plot FILE.svg]
 
 Ten HTTP/1.1 instances each have eight simulated workers, whose service time is a timer: log-normal, median 5 ms, sigma 0.25.
 Calls arrive as a Poisson process, and their latency counts from the scheduled time. The routes take turns, each in a new
