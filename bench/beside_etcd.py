@@ -81,15 +81,16 @@ def measure(program: str, seconds: float) -> dict[Work, Figures]:
 
 def report(ours: list[dict[Work, Figures]], theirs: list[dict[Work, Figures]]) -> bool:
     """Prints a table, and returns whether every row meets the target."""
-    print("| Request | Clients | Per second | CPU | p99 | etcd: per second, CPU, p99 | etcd's CPU time (range) |")
-    print("| --- | --: | --: | --: | --: | --- | --- |")
+    print("| Request | Clients | Per second | CPU | p99 "
+          "| etcd: per second | etcd: CPU | etcd: p99 | etcd's CPU time (range) |")
+    print("| --- | --: | --: | --: | --: | --: | --: | --: | --- |")
     met = True
     for work in WORK:
         own, peer = (Figures(*map(statistics.median, zip(*(one[work] for one in side), strict=True))) for side in (ours, theirs))
         ratios = [b[work].cpu_us / a[work].cpu_us for a, b in zip(ours, theirs, strict=True)]
         name = "Put" if work.operation == "put" else "Consistent read"
         print(f"| {name} at {'the' if work.server == 'leader' else 'a'} {work.server} | {work.clients} | {own.rate:,.0f} "
-              f"| {own.cpu_us:,.0f} µs | {own.p99_ms:.1f} ms | {peer.rate:,.0f}, {peer.cpu_us:,.0f} µs, {peer.p99_ms:.1f} ms "
+              f"| {own.cpu_us:,.0f} µs | {own.p99_ms:.1f} ms | {peer.rate:,.0f} | {peer.cpu_us:,.0f} µs | {peer.p99_ms:.1f} ms "
               f"| {statistics.median(ratios):.1f} × ({min(ratios):.1f}–{max(ratios):.1f}) |")
         met &= statistics.median(ratios) >= TARGET
     return met

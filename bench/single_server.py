@@ -56,12 +56,13 @@ def ratio(numerators: Rounds, denominators: Rounds, figure: str) -> str:
 
 
 def throughput(rounds: Rounds) -> str:
-    return f"{median(rounds, 'rps'):,.0f}, {median(rounds, 'cpu_us'):,.1f} µs"
+    return f"{median(rounds, 'rps'):,.0f} | {median(rounds, 'cpu_us'):,.1f} µs"
 
 
 def writes(rounds: int) -> None:
-    print("| Request | Connections | Per second, CPU | Consul: per second, CPU | Rate against Consul's | Consul's CPU time |")
-    print("| --- | --: | --- | --- | --- | --- |")
+    print("| Request | Connections | Per second | CPU "
+          "| Consul: per second | Consul: CPU | Rate against Consul's | Consul's CPU time |")
+    print("| --- | --: | --: | --: | --: | --: | --- | --- |")
     for label, name, connections in ("Put", "kv_put", 1), ("Put", "kv_put", 64), ("Transaction of 64 keys", "kv_txn64", 16):
         targets = [CONSUL, OURS, *([f"{OURS}-one-loop"] if connections == 64 else [])]
         peer, *builds = scenario(name, f"c{connections}", targets, rounds, "--kinds=server", "--pin=none")
@@ -72,8 +73,9 @@ def writes(rounds: int) -> None:
 
 def reads(rounds: int) -> None:
     limits = {variant: one for (variant, _), one in harness("raw", "--rounds=1", "--fsyncs=500").items()}
-    print("| Request | Per second, CPU | Minimal server: per second, CPU | Consul: per second, CPU | Consul's CPU time |")
-    print("| --- | --- | --- | --- | --- |")
+    print("| Request | Per second | CPU | Minimal server: per second | Minimal server: CPU "
+          "| Consul: per second | Consul: CPU | Consul's CPU time |")
+    print("| --- | --: | --: | --: | --: | --: | --: | --- |")
     for label, name, variant, limit in (("Key", "kv_get", "c64", "static http c64"),
                                         ("Health of 10 instances", "health", "10 passing", "static http c16, body 16 kB"),
                                         ("Health of 100 instances", "health", "100 passing", "static http c16, body 160 kB")):
