@@ -22,6 +22,7 @@ TYPES = {
     r"hcl::Value|kAny|kObject": "object",
     r"kAnyList|kObjectList": "objects",
 }
+TLS_STANZAS = ("defaults", "internal_rpc", "https", "grpc")
 UNITS = {"hours": "h", "minutes": "m", "seconds": "s", "milliseconds": "ms"}
 INTRODUCTION = """# Configuration
 
@@ -34,7 +35,8 @@ Check files with `discoveryd validate PATH`; unknown keys are errors.
 - A dot stands for a block: `ports.http` is written `ports { http = 8500 }`.
 - Durations are strings such as `"500ms"` or `"10m"`. Addresses may be [templates](daemon.md#address-templates).
 - Keys marked *Reload* take effect on `discoveryd reload` or SIGHUP. The others need a restart.
-- Defaults apply without `-dev`; a blank means unset. The other `tls` stanzas inherit from `tls.defaults`.
+- Defaults apply without `-dev`; a blank means unset.
+- `tls.*` stands for `tls.defaults` and the stanzas that inherit from it: `tls.internal_rpc`, `tls.https` and `tls.grpc`.
 - *Extension* marks keys that Consul does not have.
 """
 
@@ -119,6 +121,12 @@ def take(pending: list[Key], patterns: str) -> list[Key]:
     return taken
 
 
+def merge_tls_rows(pattern: str, rows: list[list[str]]) -> list[list[str]]:
+    """Gives a key one row if it is the same in every TLS stanza."""
+    in_all = {row[0] for row in rows} == {f"`{pattern.replace('*', stanza)}`" for stanza in TLS_STANZAS}
+    return [[f"`{pattern}`", *rows[0][1:]]] if in_all and all(row[1:] == rows[0][1:] for row in rows) else rows
+
+
 def render(descriptions: str) -> str:
     keys, members = read_keys(), read_members()
     flag_rows = re.findall(r'\{"([\w-]+)",\s+"[^"]*",\s+"([\w.]+)",\s+Topic', read("daemon/agent/flags.cc"))
@@ -146,10 +154,12 @@ def render(descriptions: str) -> str:
         else:
             rows = [["Key", "Type", "Default", "Reload", "Flag", "Meaning"]]
             for names, text, *computed in lines:
+                group = []
                 for key in take(active, names):
                     kind, default = type_and_default(key, members)
                     reloads = "yes" if "kReload" in key.source or key.kind == "definitions" else "no"
-                    rows.append([listed([key]), kind, *(computed or [default]), reloads, flags.get(key.name, ""), text])
+                    group.append([listed([key]), kind, *(computed or [default]), reloads, flags.get(key.name, ""), text])
+                rows += merge_tls_rows(names, group)
         parts.append(table(*rows))
     if missing := active + ignored + refused:
         raise ValueError(f"descriptions.txt lacks {listed(missing)}")

@@ -29,6 +29,11 @@ class ConfigurationReference(unittest.TestCase):
         self.assertIn('| `gossip_lan.probe_interval` | duration | `"1s"` | no |', PAGE)
         self.assertIn('| `gossip_wan.probe_interval` | duration | `"5s"` | no |', PAGE)
 
+    def test_only_keys_of_all_tls_stanzas_are_merged(self):
+        self.assertIn("| `tls.*.ca_file` | string |", PAGE)
+        self.assertNotIn("`tls.https.ca_file`", PAGE)
+        self.assertIn("| `tls.internal_rpc.verify_outgoing` | bool |", PAGE)
+
     def test_missing_description_fails(self):
         with self.assertRaisesRegex(ValueError, "lacks `pid_file`"):
             render(re.sub(r"\npid_file .*", "", DESCRIPTIONS))
