@@ -97,7 +97,8 @@ void Connection::refuse_surplus() {
 }
 
 void Connection::push_out() {
-  const bool awaits_response = phase_ == Phase::kBody || phase_ == Phase::kHandling ||
+  // A write that is being handled may still be applied, which 429 would deny.
+  const bool awaits_response = phase_ == Phase::kBody || (phase_ == Phase::kHandling && only_reads_) ||
                                (phase_ == Phase::kHead && surplus_ && !has_share_);
   if (awaits_response && !writing_) {
     out_ = surplus_ ? surplus_response(server_->options) : std::string(kPushedOut);
@@ -279,6 +280,7 @@ void Connection::receive_body() {
   incoming.decoder.start(incoming.head.framing, request.content_length.value_or(0), limit);
   request.body.reserve(std::min<std::uint64_t>(request.content_length.value_or(0), kBodyAtOnce));
   phase_ = Phase::kBody;
+  if (surplus_ && !protected_) server_->expose(*this, !server_->handler.is_anonymous(request));
   wait_for(Wait::kBody);
   if (!incoming.head.expect_continue || request.version < 11 || in_.size() > incoming.head_size)
     return continue_body();
@@ -321,7 +323,7 @@ void Connection::decode_body() {
   if (incoming.request.body.size() >= Upload::kPieceBytes && !reading_ &&
       server_->handler.streams_body(incoming.request))
     return begin_upload();
-  if (!protected_) server_->expose(*this);  // behind the connections that make no progress
+  if (!protected_) server_->expose(*this, transfers_);  // behind the connections that make no progress
   wait_for(Wait::kBody);
   make_room_for_body();
   note_memory();
@@ -365,7 +367,7 @@ void Connection::make_room_for_body() {
 void Connection::dispatch() {
   Request& request = incoming_->request;
   has_share_ = !server_->handler.is_anonymous(request);
-  if (!server_->admits(*this, has_share_)) return refuse_surplus();
+  if (!server_->admits(*this, stream_->remote(), has_share_)) return refuse_surplus();
   ++server_->counters.requests;
   ++server_->counters.waiting;
   if (request.body_too_large) ++server_->counters.bodies_too_large;
@@ -373,6 +375,7 @@ void Connection::dispatch() {
   wait_for(Wait::kNothing);
   responder_out_ = true;
   to_head_ = request.method == "HEAD";
+  only_reads_ = to_head_ || request.method == "GET";
   http10_ = request.version < 11;
   keep_alive_ = request.keep_alive && !request.body_too_large && !request.body_continues;
   try {
@@ -426,9 +429,9 @@ void Connection::run_out_of_memory() {
 // ------------------------------------------------------------------------------------------------------
 
 void Connection::send(Response&& response) {
+  if (is_refusal(response.status)) has_share_ = false;
   if (!end_waiting()) return;
   phase_ = Phase::kAnswering;
-  if (is_refusal(response.status)) has_share_ = false;
   if (response.body.size() > kSlice && !server_->has_room_to_send(response.body.view(), has_share_)) {
     response = text_response(503, kNoRoomToSend);
   }
@@ -573,6 +576,7 @@ void Connection::linger() {
   if (client_gone_) return close();
   stream_->shutdown_send();
   phase_ = Phase::kLingering;
+  if (surplus_ && !protected_) server_->expose(*this);
   if (streamed_) std::string().swap(streamed_->upload.bytes());
   wait_for(Wait::kLinger);
   read();

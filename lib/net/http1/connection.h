@@ -122,6 +122,7 @@ class Connection final : public Exchange, public Supervised {
   bool responder_out_ = false;  // a Responder or a ResponseStream points here
   bool client_gone_ = false;    // it has ended its sending, or all
   bool keep_alive_ = true;      // after the present request
+  bool only_reads_ = false;     // the present request's method is GET or HEAD
   bool to_head_ = false;        // the present request's method is HEAD
   bool http10_ = false;         // and its version
   bool with_body_ = true;       // the present answer has one

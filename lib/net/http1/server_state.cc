@@ -76,9 +76,16 @@ bool ServerState::joined(Supervised& connection, const std::string& address, boo
   connection.surplus_ = surplus;
   connections.push_back(connection.all_link_);
   ++counters.open;
-  if (surplus && surplus_count_ >= options.max_refusals && !surplus_.empty()) surplus_.front()->push_out();
+  if (surplus) {
+    if (surplus_.count > 0 && surplus_.count >= options.max_refusals)
+      surplus_.connections.front()->push_out();
+    if (transferring_.count > options.max_connections_per_address)
+      transferring_.connections.front()->push_out();
+  }
   expose(connection);
-  return connection.origin_ != nullptr || admits(connection, false);
+  if (!surplus || connection.origin_ != nullptr) return true;
+  ++counters.refused_per_address;
+  return false;
 }
 
 void ServerState::left(Supervised& connection, const std::string& address) {
@@ -91,8 +98,14 @@ void ServerState::left(Supervised& connection, const std::string& address) {
   if (counters.open == 0) report_empty();
 }
 
-bool ServerState::admits(const Supervised& connection, bool has_credentials) {
+bool ServerState::admits(Supervised& connection, const env::Endpoint& client, bool has_credentials) {
   if (!connection.surplus_ || connection.protected_) return true;
+  if (auto place = group.reserve(client, options.max_connections_per_address); !place.refused()) {
+    ServerGroup::commit(std::move(place));
+    connection.surplus_ = false;
+    expose(connection);
+    return true;
+  }
   if (has_credentials && connection.origin_->credentialed < options.max_connections_per_address) return true;
   ++counters.refused_per_address;
   return false;
@@ -105,20 +118,21 @@ void ServerState::protect(Supervised& connection) {
   if (connection.origin_ != nullptr) ++connection.origin_->credentialed;
 }
 
-void ServerState::expose(Supervised& connection) {
+void ServerState::expose(Supervised& connection, bool transfers) {
   unlist(connection);
   expendable_.push_back(connection.expendable_link_);
   ++counters.expendable;
   if (!connection.surplus_) return;
-  surplus_.push_back(connection.load_link_);
-  ++surplus_count_;
+  connection.transfers_ = transfers;
+  surplus_of(connection).connections.push_back(connection.load_link_);
+  ++surplus_of(connection).count;
 }
 
 void ServerState::unlist(Supervised& connection) {
   if (std::exchange(connection.protected_, false) && connection.origin_ != nullptr)
     --connection.origin_->credentialed;
   if (connection.expendable_link_.linked()) --counters.expendable;
-  if (connection.load_link_.linked()) --surplus_count_;
+  if (connection.load_link_.linked()) --surplus_of(connection).count;
   connection.expendable_link_.unlink();
   connection.load_link_.unlink();
 }

@@ -76,12 +76,13 @@ class ServerState {
   /// A connection begins and ends. `address` is empty for a Unix socket. False: it can only be refused.
   bool joined(Supervised& connection, const std::string& address, bool surplus);
   void left(Supervised& connection, const std::string& address);
-  /// Whether the limit of its address lets `connection` serve a request.
-  bool admits(const Supervised& connection, bool has_credentials);
+  /// Whether the limit of its address lets `connection` serve a request. A surplus one takes a free place.
+  bool admits(Supervised& connection, const env::Endpoint& client, bool has_credentials);
   /// A caller with credentials waits on `connection`, so it does not give way to others.
   void protect(Supervised& connection);
-  /// Makes it expendable, as the last to give way.
-  void expose(Supervised& connection);
+  /// Makes it expendable, as the last to give way. If it is surplus and `transfers` a body for a caller with
+  /// credentials, which may be unverified, it competes only with others that do.
+  void expose(Supervised& connection, bool transfers = false);
   /// Ends the connection that has been idle for longest, or else an expendable one. False if there is none.
   bool push_out_idle();
 
@@ -137,6 +138,15 @@ class ServerState {
   static constexpr Duration kSlowSlice = std::chrono::seconds(1);
 
  private:
+  /// Expendable connections beyond the limit of their address, the oldest first.
+  struct Surplus {
+    base::IntrusiveList<Supervised> connections;
+    std::size_t count = 0;
+  };
+
+  Surplus& surplus_of(const Supervised& connection) {
+    return connection.transfers_ ? transferring_ : surplus_;
+  }
   /// Undoes protect() or expose().
   void unlist(Supervised& connection);
   void make_room_for_incoming(const Supervised* spared);
@@ -156,8 +166,7 @@ class ServerState {
   std::size_t kept_bodies_ = 0;  // the memory of bodies in incoming_
   std::vector<std::string> outputs_;
   base::IntrusiveList<Supervised> expendable_;  // the first gives way first
-  base::IntrusiveList<Supervised> surplus_;     // those of them that are beyond the limit of their address
-  std::size_t surplus_count_ = 0;
+  Surplus surplus_, transferring_;
   base::IntrusiveList<Supervised> anonymous_;  // the oldest request first
   base::IntrusiveList<Supervised> outgoing_;   // in the order in which their present slices began
   std::unique_ptr<env::Timer> room_;

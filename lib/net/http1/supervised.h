@@ -52,6 +52,7 @@ class Supervised {
   Duration slice_begun_{};
   bool surplus_ = false;    ///< the connection is beyond the limit of its address
   bool protected_ = false;  ///< see ServerState::protect()
+  bool transfers_ = false;  ///< see ServerState::expose()
   bool has_share_ = false;  ///< its latest request has credentials, and was not refused
   std::size_t held_ = 0;    ///< its share of ServerCounters::incoming_bytes
 };

@@ -109,10 +109,11 @@ class HandlerConnection final : public http1::Supervised, private ServerSession:
     server_.wait_for(Wait::kLinger, wait_link_, deadline_);
   }
   void update_idle_timeout() {
+    if (exchanges_.empty()) saw_credentials_ = false;
     if (credentialed_ > 0 || end_listeners_.any()) {
       server_.protect(*this);
-    } else if (protected_) {
-      server_.expose(*this);
+    } else if (protected_ || (surplus_ && transfers_ != saw_credentials_)) {
+      server_.expose(*this, saw_credentials_);
     }
     if (closing_) return;
     const bool idle = exchanges_.empty() && !end_listeners_.any();
@@ -122,6 +123,7 @@ class HandlerConnection final : public http1::Supervised, private ServerSession:
   http1::ServerState& server_;
   const env::Endpoint remote_;
   bool refused_ = false;
+  bool saw_credentials_ = false;  // since it was last idle; only kept while it is surplus
   bool closing_ = false;
   std::size_t allowance_used_ = 0;
   std::size_t credentialed_ = 0;  // exchanges
@@ -148,6 +150,10 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
     request_ = std::make_unique<ReceivedRequest>(std::move(head), connection_->remote_);
     const std::string_view expect = request_->message.header("expect");
     if (!expect.empty() && !base::equal_ignoring_case(expect, "100-continue")) return reject(417);
+    if (connection_->surplus_ && !server_->handler.is_anonymous(request_->message)) {
+      connection_->saw_credentials_ = true;
+      connection_->update_idle_timeout();
+    }
     if (!request_->head.has_body) return;
     request_->body_limit = server_->handler.body_limit(request_->message);
     if (request_->message.content_length.value_or(0) > request_->body_limit) return refuse_body();
@@ -188,7 +194,8 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
     if (!request_) return;
     const std::unique_ptr<ReceivedRequest> request = take_request();
     http1::ServerState& server = *server_;
-    if (connection_->surplus_ && !server.admits(*connection_, !server.handler.is_anonymous(request->message)))
+    if (connection_->surplus_ &&
+        !server.admits(*connection_, connection_->remote_, !server.handler.is_anonymous(request->message)))
       return refuse_surplus();
     ++server.counters.requests;
     ++server.counters.waiting;

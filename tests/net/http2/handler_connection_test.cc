@@ -190,6 +190,21 @@ TEST_CASE("a surplus connection serves only credentials, up to their own limit",
   CHECK_FALSE(it.client.ended);
 }
 
+TEST_CASE("a surplus upload outlasts newcomers without credentials", "[http2]") {
+  Multiplexed it({.max_connections_per_address = 1, .max_refusals = 1});
+  it.handler.expects_token = true;
+  DuplexClient uploader(it.clients, it.address);
+  auto& upload = uploader.open("POST", "/", {{"token", "a"}});
+  it.run();
+  DuplexClient first(it.clients, it.address), second(it.clients, it.address);
+  it.run();
+  REQUIRE_FALSE(uploader.ended);
+  uploader.send(upload, "body", true);
+  it.run();
+  it.answer("here");
+  CHECK(upload.received == "here");
+}
+
 TEST_CASE("streams count toward the memory budgets", "[http2]") {
   Multiplexed it({.max_incoming_bytes = 15'000, .max_outgoing_bytes = 1'000'000});
   it.handler.limit = 20'000;
