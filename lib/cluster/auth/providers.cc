@@ -17,14 +17,14 @@ std::string text_in(const hcl::Value& object, std::string_view name) {
   return text == nullptr ? std::string() : *text;
 }
 
-ProviderClient::ProviderClient(const Providers& providers, std::string ca)
-    : world_(providers.web()), ca_(std::move(ca)) {}
+ProviderClient::ProviderClient(Providers& providers, std::string ca)
+    : providers_(providers), world_(providers.web()), ca_(std::move(ca)) {}
 
 void ProviderClient::ask(const std::string& url, const std::string& authorization, std::string body,
                          Answered answered) {
   answered_ = std::move(answered);
   if (!world_.tls) {
-    const auto context = tls::Context::create({.ca_text = ca_});
+    const auto context = providers_.tls_context(ca_);
     if (!context.ok()) return end(context.status());
     world_.tls = *context;
   }
@@ -43,8 +43,13 @@ void ProviderClient::send(const Result<health::Url>& url, const std::string& aut
     headers.add("Content-Type",
                 body.front() == '{' ? "application/json" : "application/x-www-form-urlencoded");
   if (!authorization.empty()) headers.add("Authorization", authorization);
-  request_ = std::make_unique<health::WebRequest>(world_, target_, std::move(headers), std::move(body),
-                                                  std::bind_front(&ProviderClient::on_response, this));
+  auto start = [this, headers = std::move(headers), body = std::move(body)]() mutable {
+    request_ = std::make_unique<health::WebRequest>(world_, target_, std::move(headers), std::move(body),
+                                                    std::bind_front(&ProviderClient::on_response, this));
+  };
+  if (!target_.url.tls) return start();
+  request_.reset();
+  providers_.pace(lifetime_.guard(std::move(start)));
 }
 
 void ProviderClient::on_response(const Result<http1::ClientResponse>& response) {
@@ -81,7 +86,7 @@ void ProviderClient::discover(const std::string& issuer, Answered answered) {
 /// The keys of one source. Concurrent logins share a fetch.
 class Providers::CachedKeys {
  public:
-  CachedKeys(const Providers& owner, const KeySource& source)
+  CachedKeys(Providers& owner, const KeySource& source)
       : clock_(owner.web_.env.clock()), source_(source), client_(owner, source.ca) {}
 
   bool fetching() const noexcept { return fetching_; }
@@ -144,6 +149,30 @@ Providers::Providers(env::Env& env, http1::ProxySettings proxies)
     : dialer_(env), web_{.env = env, .dialer = dialer_, .proxies = std::move(proxies)} {}
 
 Providers::~Providers() = default;
+
+Result<std::shared_ptr<const tls::Context>> Providers::tls_context(const std::string& ca) {
+  if (const Duration now = web_.env.clock().monotonic();
+      now >= contexts_expire_at_ || contexts_.size() > kMaxSources) {
+    contexts_.clear();
+    contexts_expire_at_ = now + kKeysFreshFor;
+  }
+  if (const auto found = contexts_.find(ca); found != contexts_.end()) return found->second;
+  auto context = tls::Context::create({.ca_text = ca});
+  if (context.ok()) contexts_.emplace(ca, *context);
+  return context;
+}
+
+void Providers::pace(UniqueFunction<void()> start) {
+  starts_.push_back(std::move(start));
+  if (starts_.size() == 1) pacer_->start(Duration::zero(), [this] { start_next(); });
+}
+
+void Providers::start_next() {
+  UniqueFunction<void()> start = std::move(starts_.front());
+  starts_.pop_front();
+  if (!starts_.empty()) pacer_->start(std::chrono::milliseconds(1), [this] { start_next(); });
+  start();
+}
 
 void Providers::get_keys(const KeySource& source, const KeySet& rejected, KeysDone done) {
   const auto key = std::make_tuple(source.jwks_url, source.discovery_url, source.ca, source.revision);

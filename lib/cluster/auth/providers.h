@@ -5,12 +5,14 @@
 
 #include <chrono>
 #include <cstddef>
+#include <deque>
 #include <map>
 #include <memory>
 #include <string>
 #include <string_view>
 #include <tuple>
 
+#include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/hcl/hcl.h"
 #include "lib/net/dial/url.h"
@@ -57,14 +59,24 @@ class Providers {
 
   /// Has no TLS context, since each method has its own authority.
   const health::WebWorld& web() const noexcept { return web_; }
+  /// The context that trusts `ca`, as for ProviderClient. Logins share it.
+  Result<std::shared_ptr<const tls::Context>> tls_context(const std::string& ca);
+  /// Runs one `start` at a time, with other work of the loop in between: beginning a TLS handshake can take
+  /// milliseconds.
+  void pace(UniqueFunction<void()> start);
 
  private:
   class CachedKeys;
 
   void evict_one();
+  void start_next();
 
   health::Dialer dialer_;
   const health::WebWorld web_;
+  const std::unique_ptr<env::Timer> pacer_ = web_.env.make_timer();
+  std::deque<UniqueFunction<void()>> starts_;
+  std::map<std::string, std::shared_ptr<const tls::Context>> contexts_;
+  Duration contexts_expire_at_{};  ///< the system's authorities may change
   std::map<std::tuple<std::string, std::string, std::string, Index>, std::unique_ptr<CachedKeys>> cache_;
 };
 
@@ -74,7 +86,7 @@ class ProviderClient {
   using Answered = UniqueFunction<void(Result<hcl::Value>)>;
 
   /// `ca` is PEM; empty: the system's authorities. `providers` outlives it.
-  ProviderClient(const Providers& providers, std::string ca);
+  ProviderClient(Providers& providers, std::string ca);
 
   /// Calls `answered`, possibly inside this call, with the JSON response. `body` is JSON or a form; empty for
   /// GET. Only requests without authorization and body follow redirects, and never from https to http.
@@ -89,12 +101,14 @@ class ProviderClient {
   void on_response(const Result<http1::ClientResponse>& response);
   void end(Result<hcl::Value> result);
 
+  Providers& providers_;
   health::WebWorld world_;
   const std::string ca_;
   health::WebTarget target_;
   int redirects_left_ = 0;
   Answered answered_;
   std::unique_ptr<health::WebRequest> request_;
+  base::Lifetime lifetime_;
 };
 
 }  // namespace discovery::auth

@@ -1,5 +1,6 @@
 #include "lib/cluster/auth/providers.h"
 
+#include <list>
 #include <optional>
 #include <string>
 
@@ -64,6 +65,28 @@ TEST_CASE_METHOD(KeyProvider, "keys: one fetch serves many logins and bridges an
   CHECK(log_in());
   world.run_for(Providers::kKeysUsableFor);
   CHECK_FALSE(log_in());
+}
+
+TEST_CASE_METHOD(KeyProvider, "logins share a TLS context for a while") {
+  const auto context = *providers->tls_context("");
+  const auto users = context.use_count();
+  CHECK(log_in());
+  CHECK(context.use_count() > users);
+  CHECK_FALSE(providers->tls_context("no certificate").ok());
+  world.run_for(Providers::kKeysFreshFor);
+  CHECK(*providers->tls_context("") != context);
+}
+
+TEST_CASE_METHOD(KeyProvider, "TLS connections to providers begin one at a time") {
+  std::list<ProviderClient> clients;
+  for (int i = 0; i < 101; ++i)
+    clients.emplace_back(*providers, "").ask("https://server:80/keys", "", "", [](const Result<hcl::Value>&) {
+    });
+  clients.pop_front();
+  world.run_for(std::chrono::milliseconds(50));
+  CHECK(requests() <= 51);
+  world.run_for(std::chrono::seconds(1));
+  CHECK(requests() == 100);
 }
 
 TEST_CASE_METHOD(KeyProvider, "keys: an unknown key is fetched at a bounded rate") {
