@@ -43,6 +43,7 @@
 #include "lib/node/role.h"
 #include "lib/node/settings.h"
 #include "lib/node/stats.h"
+#include "lib/node/sync_backend.h"
 #include "lib/node/watch_plan.h"
 #include "lib/node/watches.h"
 
@@ -101,7 +102,7 @@ class WholeAgent final : public AgentStack {
         agent_options_(local_agent_options()),
         audited_state_(config_.server ? chain_.rate_limited() : state_, {audit_->log(), "cpp"}),
         program_(audited_state_, program_token(config_.acl.tokens)),
-        agent_(std::make_unique<agent::NodeAgent>(env, state_, identity_, agent_options_)),
+        agent_(std::make_unique<agent::NodeAgent>(env, sync_state_, identity_, agent_options_)),
         guarded_(*agent_, callers(), config_.node_name, config_.acl.conceal),
         events_(std::make_unique<agent::NodeEvents>(agent::NodeEvents::Parts{
             env, config_.node_name, config_.datacenter,
@@ -457,6 +458,7 @@ class WholeAgent final : public AgentStack {
   const std::unique_ptr<Role> role_;
   const Role::Components components_;
   model::Backend& state_;
+  SyncBackend sync_state_{state_};
   RequestChain chain_;
   const agent::NodeAgent::Options agent_options_;
   audit::AuditedBackend audited_state_;

@@ -8,6 +8,7 @@
 #include "lib/foundation/base/go_time.h"
 #include "lib/foundation/base/reason.h"
 #include "lib/model/acl/acl.h"
+#include "lib/model/call_origin.h"
 #include "lib/model/errors.h"
 
 namespace discovery::auth {
@@ -140,6 +141,10 @@ Async<model::Answer> Tokens::fetch(const std::string& secret, Duration timeout) 
   model::Read read;
   read.call.token = secret;
   read.call.timeout = timeout;
+  // Callers can have a cached token verified at any rate.
+  const Known* const known = find(secret);
+  if (known == nullptr || env_.clock().monotonic() >= known->until || known->lease->ended())
+    read.call.stop = model::origin_mark(model::CallOrigin::kTokenLookup);
   return keepers_.query(query, read);
 }
 

@@ -4,6 +4,8 @@
 #include <chrono>
 #include <cstddef>
 
+#include "lib/model/call_origin.h"
+
 namespace discovery::client {
 
 void RpcAccounting::set_limit(double rate, int burst) {
@@ -14,6 +16,7 @@ void RpcAccounting::set_limit(double rate, int burst) {
   const double debt = std::min<double>(burst, std::max(rate, kMinDebt));
   accepted_overdraft_.reset(rate / 2, std::max(debt / 2, 1.0));
   agent_overdraft_.reset(rate / 8, std::max(debt / 4, 1.0));
+  lookup_overdraft_.reset(rate / 16, 3);  // the anonymous, default and DNS tokens
   unverified_overdraft_.reset(rate / 8, std::max(debt / 4, 1.0));
 }
 
@@ -24,22 +27,22 @@ rpc::Client::Options RpcAccounting::attach(rpc::Client::Options options) {
   return options;
 }
 
-Status RpcAccounting::admit(const std::string& method, const std::string& token) {
+Status RpcAccounting::admit(const Call& call) {
   registry_.add(calls_);
   const Duration now = registry_.clock().monotonic();
-  if (limiter_.allow(now) || (may_overdraw(method, token, now) && limiter_.reserve(now, Duration::max())))
-    return {};
+  if (limiter_.allow(now) || (may_overdraw(call, now) && limiter_.reserve(now, Duration::max()))) return {};
   registry_.add(exceeded_);
   return {Code::kResourceExhausted, "RPC rate limit exceeded"};
 }
 
-bool RpcAccounting::may_overdraw(const std::string& method, const std::string& token, Duration now) {
+bool RpcAccounting::may_overdraw(const Call& call, Duration now) {
+  const std::string& token = call.token;
   const TokenUse use = use_of_(token);
   if (!use.acls_enabled) return false;
-  // The agent synchronizes a service with the token of its registration, which may be the default one.
-  const bool syncs = method == "Catalog.Register" || method == "Catalog.Deregister";
-  if ((use.by_agent || syncs) && agent_overdraft_.allow(now)) return true;
-  if (use.by_anybody) return false;
+  const bool is_own = model::has_origin(call, model::CallOrigin::kSync) || (use.by_agent && !use.by_anybody);
+  if (is_own && agent_overdraft_.allow(now)) return true;
+  if (use.by_anybody)
+    return model::has_origin(call, model::CallOrigin::kTokenLookup) && lookup_overdraft_.allow(now);
   const auto is_in = [&](const Verdicts& verdicts) {
     const auto found = verdicts.find(token);
     return found != verdicts.end() && now < found->second;

@@ -13,7 +13,7 @@ namespace discovery::client {
 
 /// Counts a client agent's RPCs and enforces `limits.rpc_rate`.
 ///
-/// All calls draw on one bucket. With ACLs, three classes of callers may overdraw it, each at its own
+/// All calls draw on one bucket. With ACLs, four classes of callers may overdraw it, each at its own
 /// fraction of the rate. So the total rate holds, and no class starves another. Threads: the loop's.
 class RpcAccounting {
  public:
@@ -38,8 +38,8 @@ class RpcAccounting {
   /// When the verdict on each token expires.
   using Verdicts = std::unordered_map<std::string, Duration>;
 
-  Status admit(const std::string& method, const std::string& token);
-  bool may_overdraw(const std::string& method, const std::string& token, Duration now);
+  Status admit(const Call& call);
+  bool may_overdraw(const Call& call, Duration now);
   void remember(const std::string& token, bool valid);
 
   metrics::Registry& registry_;
@@ -49,7 +49,7 @@ class RpcAccounting {
   metrics::Series* const exceeded_ = registry_.declare(metrics::Kind::kCounter, "client.rpc.exceeded");
   bool limited_ = false;
   base::RateLimiter limiter_;
-  base::RateLimiter agent_overdraft_, accepted_overdraft_, unverified_overdraft_;
+  base::RateLimiter agent_overdraft_, lookup_overdraft_, accepted_overdraft_, unverified_overdraft_;
   Verdicts accepted_, rejected_;  // apart, so that invented tokens displace no valid one
 };
 

@@ -22,6 +22,7 @@
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/loop_tasks.h"
 #include "lib/model/backend.h"
+#include "lib/model/call_origin.h"
 #include "lib/model/command_rules.h"
 #include "lib/model/errors.h"
 #include "lib/model/kv/key_page.h"
@@ -171,7 +172,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
 
   void call(Request request, const Call& how, Done done) {
     if (over_) return done({gone()});
-    if (Status refused = options_.admit ? options_.admit(request.method, how.token) : Status(); !refused.ok())
+    if (Status refused = options_.admit ? options_.admit(how) : Status(); !refused.ok())
       return done({std::move(refused)});
     const std::uint64_t number = ++last_number_;
     Calling& calling = calls_[number];
@@ -297,7 +298,8 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
                          read.consistency != Consistency::kStale &&
                          read.call.datacenter == options_.datacenter;
     request.verifies_token =
-        !model::serving_of(query).is_public && !std::holds_alternative<model::GetAclRecord>(query);
+        model::has_origin(read.call, model::CallOrigin::kTokenLookup) ||
+        (!model::serving_of(query).is_public && !std::holds_alternative<model::GetAclRecord>(query));
     method->write_arguments(request.arguments, query, read);
     auto asked = std::make_shared<const model::Query>(std::move(query));
     std::shared_ptr<BlockingCall> blocking;

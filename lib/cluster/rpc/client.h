@@ -52,7 +52,7 @@ class Client final : public model::Backend {
     /// minute all others do.
     bool asks_leader = false;
     /// Called before each call, which fails with a status that is not ok.
-    std::function<Status(const std::string& method, const std::string& token)> admit{};
+    std::function<Status(const Call& call)> admit{};
     /// Called for each response that shows whether the call's token is valid.
     std::function<void(const std::string& token, bool valid)> on_verdict{};
     /// Called for each admitted call that fails, unless its caller cancelled it.
