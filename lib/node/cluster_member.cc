@@ -180,7 +180,10 @@ ClusterMember::Answering::Answering(env::Env& env, server::Server& server, Clust
       snapshots(env, guarded, {.max_archive_bytes = agent::snapshot_limit(member.parts_.config)},
                 member.parts_.count_unknown_field, member.parts_.audit),
       subscriptions(env, *member.datacenters_, guarded, member.parts_.count_unknown_field,
-                    member.parts_.audit) {}
+                    member.parts_.audit) {
+  snapshots.report_tokens(std::bind_front(&rpc::Port::present_token, &member.port_));
+  subscriptions.report_tokens(std::bind_front(&rpc::Port::present_token, &member.port_));
+}
 
 model::Backend& ClusterMember::attach(server::Server& server) {
   server_ = &server;
@@ -240,12 +243,9 @@ bool ClusterMember::is_valid_token(const std::string& token) {
 bool ClusterMember::is_server_address(const std::string& host) const {
   if (log_ == nullptr) return false;
   const std::string prefix = host.find(':') == std::string::npos ? host + ":" : "[" + host + "]:";
-  const auto includes_host = [&](const auto& servers) {
-    return std::any_of(servers.begin(), servers.end(),
-                       [&](const auto& one) { return one.address.starts_with(prefix); });
-  };
-  return includes_host(core().configuration().servers) ||
-         includes_host(server::known_servers(*this, parts_.config.datacenter));
+  return std::ranges::any_of(core().configuration().servers,
+                             [&](const auto& one) { return one.address.starts_with(prefix); }) ||
+         std::ranges::any_of(server_hosts_, [&](const auto& one) { return one.second == host; });
 }
 
 void ClusterMember::end() {
@@ -282,11 +282,15 @@ void ClusterMember::set_pools(Pools* pools) {
 }
 
 void ClusterMember::on_member(gossip::PoolKind pool, const gossip::Member& member) {
+  const auto peer = gossip::read_server(member);
+  const bool gone =
+      member.status == gossip::Member::Status::kFailed || member.status == gossip::Member::Status::kLeft;
+  const std::pair key(pool, std::string(member.name));
+  server_hosts_.erase(key);
+  if (peer && !gone) server_hosts_.emplace(key, gossip::to_endpoint(member.address).address);
   if (pool == gossip::PoolKind::kWan) return datacenters_->on_member(member);
-  if (const auto peer = gossip::read_server(member)) {
+  if (peer) {
     const env::Endpoint at{gossip::to_endpoint(member.address).address, peer->port};
-    const bool gone =
-        member.status == gossip::Member::Status::kFailed || member.status == gossip::Member::Status::kLeft;
     transport_.set_address(peer->id, gone ? std::string() : at.to_string());
     const bool leaves =
         member.status == gossip::Member::Status::kLeaving || member.status == gossip::Member::Status::kLeft;

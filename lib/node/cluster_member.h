@@ -180,6 +180,8 @@ class ClusterMember final : public server::Neighbours, public rpc::ServerCalls {
   std::unique_ptr<Answering> answering_;
   std::unique_ptr<Admissions> admissions_;  ///< null: client agents bring their certificates
   std::map<std::string, std::unique_ptr<rpc::Client>> clients_;  ///< of other servers, by address
+  /// The IP addresses of the servers that gossip reports as present, by pool and name.
+  std::map<std::pair<gossip::PoolKind, std::string>, std::string> server_hosts_;
   std::set<std::string> left_;  ///< IDs of Raft members that gossip last reported as leaving or left
   unsigned expect_;      ///< servers that begin a cluster together; 0: it is not for this one to begin one
   bool asking_ = false;  ///< whether others know of a cluster

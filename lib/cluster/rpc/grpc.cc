@@ -112,6 +112,7 @@ class GrpcService::Unary : public grpc::RequestHandler {
  private:
   void on_request(std::string_view message) final {
     call().set_authorized();  // the port has admitted the agent; the backend checks the token
+    owner_.present(call(), token());
     serve(message);
   }
 };
@@ -218,6 +219,8 @@ class GrpcService::Subscriber final : public grpc::RequestHandler, private model
     if ((request.topic != Topic::kHealth && request.topic != Topic::kConnectHealth) || !request.subject)
       return call().finish(grpc::StatusCode::kInvalidArgument, "unknown topic");
     call().set_authorized();  // the port has admitted the agent; the backend checks the token
+    token_ = request.token;
+    owner_.present(call(), token_);
     resumes_ = request.index > 0;
     model::ListServiceHealth query;
     query.service = request.subject->key;
@@ -233,6 +236,8 @@ class GrpcService::Subscriber final : public grpc::RequestHandler, private model
 
   void on_writable() override { show(); }
   void on_answer(const model::Answer& answer) override {
+    // A secondary datacenter may not have known the token before the first answer.
+    if (!token_.empty()) owner_.present(call(), std::exchange(token_, {}));
     latest_ = answer;
     show();
   }
@@ -295,6 +300,7 @@ class GrpcService::Subscriber final : public grpc::RequestHandler, private model
 
   GrpcService& owner_;
   const std::shared_ptr<HealthDifferences> differences_;
+  std::string token_;  ///< until the first answer
   bool resumes_ = false;
   base::Lifetime lifetime_;
   std::optional<model::Answer> latest_;
@@ -303,6 +309,10 @@ class GrpcService::Subscriber final : public grpc::RequestHandler, private model
   bool encoding_ = false;
   std::unique_ptr<model::WatchHandle> watch_;
 };
+
+void GrpcService::present(const grpc::ServerCall& call, const std::string& token) const {
+  if (present_token_) present_token_({std::string(call.remote_address()), call.remote_port()}, token);
+}
 
 GrpcService::GrpcService(env::Env& env, model::Backend& backend, ClusterCalls& cluster,
                          std::function<void()> count_unknown_field, audit::Log* audit)

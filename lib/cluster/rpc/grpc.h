@@ -3,7 +3,9 @@
 #include <cstddef>
 #include <functional>
 #include <memory>
+#include <utility>
 
+#include "lib/cluster/rpc/present_token.h"
 #include "lib/cluster/rpc/server_connection.h"
 #include "lib/cluster/rpc/server_methods.h"
 #include "lib/cluster/rpc/unknown_fields.h"
@@ -32,6 +34,8 @@ class GrpcService {
   GrpcService(const GrpcService&) = delete;
   GrpcService& operator=(const GrpcService&) = delete;
 
+  /// `present` is called with the token of each request.
+  void report_tokens(PresentToken present) { present_token_ = std::move(present); }
   /// Takes a connection behind its first byte.
   void accept(std::unique_ptr<env::Stream> stream);
 
@@ -46,12 +50,14 @@ class GrpcService {
 
   template <class Handler>
   void add_method(std::string_view path);
+  void present(const grpc::ServerCall& call, const std::string& token) const;
   void refuse_unknown_service(grpc::ServerCall& call);
 
   env::Env& env_;
   model::Backend& backend_;
   ClusterCalls& cluster_;
   audit::Log* const audit_;
+  PresentToken present_token_;
   UnknownFields unknown_fields_;
   const std::unique_ptr<env::Workers> workers_;  ///< encode the events of large services
   std::size_t subscribers_ = 0;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <list>
 #include <utility>
+#include <vector>
 
 #include "lib/foundation/base/intrusive_list.h"
 
@@ -32,17 +33,21 @@ class Port::Counted final : public env::Stream {
   }
   ~Counted() override { uncount(); }
 
-  /// The token that protects it, if any.
-  const std::string& token() const { return token_; }
-  void protect(const std::string& token = {}) {
-    token_ = token;
+  /// The tokens that protect it, the latest last. A server's connection needs none.
+  std::vector<std::string>& tokens() { return tokens_; }
+  bool is_pinned() const { return pinned_; }
+  /// Protects it for life.
+  void pin() {
+    pinned_ = true;
+    protect();
+  }
+  void protect() {
     if (link_.linked()) --table_->expendable_count;
     link_.unlink();
     address_link_.unlink();
   }
   /// Makes it expendable, as the last to give way.
   void expose() {
-    token_.clear();
     if (!link_.linked()) ++table_->expendable_count;
     table_->expendable.push_back(link_);
     address_->expendable.push_back(address_link_);
@@ -82,7 +87,8 @@ class Port::Counted final : public env::Stream {
   Table::Address* address_;  ///< null once it no longer counts
   const std::list<Counted*>::iterator place_;
   base::ListLink<Counted> link_{this}, address_link_{this};
-  std::string token_;
+  std::vector<std::string> tokens_;
+  bool pinned_ = false;
 };
 
 struct Port::Waiting {
@@ -99,10 +105,17 @@ Port::~Port() = default;
 
 void Port::serve(Protocol protocol, Take take) { takers_[protocol] = std::move(take); }
 
+void Port::set_budget(std::function<bool()> has_descriptor, env::AcceptGate gate) {
+  has_descriptor_ = std::move(has_descriptor);
+  gate_ = std::move(gate);
+  if (listener_) env::set_gate(*listener_, gate_);
+}
+
 Status Port::listen(const env::Endpoint& at) {
   Result<std::unique_ptr<env::Listener>> listener = env_.listen(at, {});
   if (!listener.ok()) return listener.status();
   listener_ = *std::move(listener);
+  env::set_gate(*listener_, gate_);
   listener_->start([this](std::unique_ptr<env::Stream> stream) { accept(std::move(stream)); });
   return {};
 }
@@ -124,10 +137,27 @@ Port::Counted* Port::find(const env::Endpoint& remote) const {
 bool Port::present_token(const env::Endpoint& from, const std::string& token) {
   if (!ranking_.is_valid || token.empty()) return false;
   Counted* const connection = find(from);
-  if (connection != nullptr && connection->token() == token) return true;
+  if (connection == nullptr) return ranking_.is_valid(token);
+  std::vector<std::string>& tokens = connection->tokens();
+  if (!tokens.empty() && tokens.back() == token) return true;
   if (!ranking_.is_valid(token)) return false;
-  if (connection != nullptr) connection->protect(token);
+  connection->protect();
+  if (std::find(tokens.begin(), tokens.end(), token) != tokens.end()) return true;
+  // The oldest valid one stays, so that a series of short-lived tokens cannot displace all others.
+  constexpr std::size_t kMaxTokens = 16;
+  if (tokens.size() == kMaxTokens) tokens.erase(tokens.begin() + (ranking_.is_valid(tokens.front()) ? 1 : 0));
+  tokens.push_back(token);
   return true;
+}
+
+void Port::protect_if_server(const env::Endpoint& from, Protocol protocol) {
+  // Other processes may share a server's address, so Raft alone may fill the limit. Beyond it, a server's
+  // connections displace each other.
+  constexpr std::size_t kUsualPerServer = 16;
+  const std::size_t limit = limits_.max_per_address > 0 ? limits_.max_per_address : limits_.max_connections;
+  const std::size_t most = protocol == Protocol::kRaft ? limit : std::min(limit / 2, kUsualPerServer);
+  if (count_at(from.address) > most || !is_server(from.address)) return;
+  if (Counted* const connection = find(from)) connection->pin();
 }
 
 /// Runs only while a limit is reached.
@@ -138,7 +168,10 @@ void Port::recheck_tokens() {
   recheck_at_ = now + kInterval;
   for (const auto& [name, address] : table_->addresses) {
     for (Counted* const connection : address.all) {
-      if (!connection->token().empty() && !ranking_.is_valid(connection->token())) connection->expose();
+      std::vector<std::string>& tokens = connection->tokens();
+      if (tokens.empty()) continue;
+      while (!tokens.empty() && !ranking_.is_valid(tokens.back())) tokens.pop_back();
+      if (tokens.empty() && !connection->is_pinned()) connection->expose();
     }
   }
 }
@@ -219,12 +252,7 @@ void Port::hand_over(std::uint64_t number, const Result<std::size_t>& size) {
                           });
   }
   if (guard_ != nullptr && !guard_->admits(*waiting->stream, protocol, waiting->secured)) return;
-  // Not beyond the limit of its address, where a server's connections displace each other.
-  if (const env::Endpoint& from = waiting->stream->remote();
-      protocol == Protocol::kRaft && is_server(from.address) &&
-      (limits_.max_per_address == 0 || count_at(from.address) <= limits_.max_per_address)) {
-    if (Counted* const connection = find(from)) connection->protect();
-  }
+  protect_if_server(waiting->stream->remote(), protocol);
   const auto taker = takers_.find(protocol);
   if (taker != takers_.end()) taker->second(std::move(waiting->stream));
 }

@@ -14,6 +14,7 @@
 #include <discovery/status.h>
 
 #include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/env/accept_gate.h"
 #include "lib/foundation/env/env.h"
 
 namespace discovery::rpc {
@@ -63,7 +64,7 @@ class Port {
   void set_guard(Guard& guard) noexcept { guard_ = &guard; }
 
   /// Tells callers apart. A connection is then expendable, unless it has carried a token that is still valid,
-  /// or Raft from a known server. At a limit, the expendable one that has been quiet for longest gives way.
+  /// or comes from a known server. At a limit, the expendable one that has been quiet for longest gives way.
   struct Ranking {
     std::function<bool(const std::string& token)> is_valid{};
     std::function<bool(const std::string& address)> is_server{};  ///< these are always admitted
@@ -71,7 +72,7 @@ class Port {
   /// Before listen().
   void set_ranking(Ranking ranking) { ranking_ = std::move(ranking); }
   /// `has_descriptor` is asked for each new connection. It may call push_out().
-  void set_budget(std::function<bool()> has_descriptor) { has_descriptor_ = std::move(has_descriptor); }
+  void set_budget(std::function<bool()> has_descriptor, env::AcceptGate gate = {});
   /// A call has arrived on the connection `from`. Returns whether its token ranks as valid.
   bool present_token(const env::Endpoint& from, const std::string& token);
   /// How many connections push_out() may close.
@@ -107,6 +108,7 @@ class Port {
   }
   Counted* find(const env::Endpoint& remote) const;
   void recheck_tokens();
+  void protect_if_server(const env::Endpoint& from, Protocol protocol);
   void await_first_byte(std::unique_ptr<env::Stream> stream, bool secured);
   void hand_over(std::uint64_t number, const Result<std::size_t>& size);
 
@@ -119,6 +121,7 @@ class Port {
   std::uint64_t refused_ = 0;
   Ranking ranking_;
   std::function<bool()> has_descriptor_;
+  env::AcceptGate gate_;
   Duration recheck_at_{};
   const std::shared_ptr<Table> table_;                         ///< connections may outlive the port
   std::map<std::uint64_t, std::unique_ptr<Waiting>> waiting_;  ///< for their first byte

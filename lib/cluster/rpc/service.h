@@ -11,6 +11,7 @@
 #include "lib/cluster/raft/cluster_id.h"
 #include "lib/cluster/rpc/health_versions.h"
 #include "lib/cluster/rpc/mux.h"
+#include "lib/cluster/rpc/present_token.h"
 #include "lib/cluster/rpc/server_methods.h"
 #include "lib/cluster/rpc/unknown_fields.h"
 #include "lib/foundation/base/intrusive_list.h"
@@ -42,8 +43,7 @@ class Service {
     std::function<void()> count_unknown_field{};              ///< see UnknownFields
     audit::Log* audit = nullptr;                              ///< null: calls are not recorded
     std::function<raft::ClusterId()> cluster{};               ///< the server's own; null: it has none
-    /// Called for each read and write: whether its token is valid. Null: all callers rank alike.
-    std::function<bool(const env::Endpoint& from, const std::string& token)> present_token{};
+    PresentToken present_token{};                             ///< called for each read and write
   };
 
   /// All of it outlives the service.

@@ -141,6 +141,7 @@ class Snapshots::Session : public std::enable_shared_from_this<Session> {
     std::vector<std::string> skipped;
     if (!read_into(head_, {std::string_view(bytes_).substr(0, *size), &skipped}).ok()) return end(), false;
     owner_.unknown_fields_.note("Snapshot", skipped);
+    if (owner_.present_token_) owner_.present_token_(stream_->remote(), head_.token);
     has_head_ = true;
     bytes_.erase(0, *size);
     if (head_.order == Order::kRestore) return true;

@@ -6,10 +6,12 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include <discovery/async.h>
 #include <discovery/types.h>
 
+#include "lib/cluster/rpc/present_token.h"
 #include "lib/cluster/rpc/server_connection.h"
 #include "lib/cluster/rpc/server_methods.h"
 #include "lib/cluster/rpc/unknown_fields.h"
@@ -40,6 +42,8 @@ class Snapshots {
   Snapshots(const Snapshots&) = delete;
   Snapshots& operator=(const Snapshots&) = delete;
 
+  /// `present` is called with the token of each request.
+  void report_tokens(PresentToken present) { present_token_ = std::move(present); }
   /// Takes a connection behind its first byte.
   void accept(std::unique_ptr<env::Stream> stream);
 
@@ -50,6 +54,7 @@ class Snapshots {
   ServerCalls& server_;
   const Limits limits_;
   audit::Log* const audit_;
+  PresentToken present_token_;
   UnknownFields unknown_fields_;
   std::uint64_t last_number_ = 0;
   std::map<std::uint64_t, std::shared_ptr<Session>> sessions_;

@@ -12,6 +12,7 @@
 #include <asio/generic/stream_protocol.hpp>
 #include <asio/posix/basic_stream_descriptor.hpp>
 
+#include "lib/foundation/env/accept_gate.h"
 #include "lib/foundation/env/asio_loop.h"
 #include "lib/foundation/env/posix.h"
 #include "lib/foundation/env/posix_sockets.h"
@@ -23,6 +24,8 @@ using Descriptor = asio::posix::basic_stream_descriptor<AsioLoop::Executor>;
 
 /// How long to wait when the process has no descriptor or no memory left for a connection.
 constexpr auto kPause = std::chrono::milliseconds(100);
+/// How often a closed gate is asked again.
+constexpr auto kGatePause = std::chrono::milliseconds(1);
 /// How many connections are taken before others on the loop get their turn.
 constexpr int kMaxAccepted = 64;
 
@@ -43,6 +46,8 @@ class Acceptor final : public base::LocalCounted<Acceptor> {
     wait();
   }
 
+  void set_gate(AcceptGate gate) { gate_ = std::move(gate); }
+
   void stop() {
     if (local_.is_unix()) ::unlink(local_.address.c_str());
     asio::error_code ignored;
@@ -61,6 +66,7 @@ class Acceptor final : public base::LocalCounted<Acceptor> {
 
   void accept_some() {
     for (int i = 0; i < kMaxAccepted && socket_.is_open(); ++i) {
+      if (gate_.must_wait && gate_.must_wait()) return pause(kGatePause);
       SocketAddress peer;
       UniqueFd fd(::accept4(socket_.native_handle(), peer.get(), &peer.length, SOCK_NONBLOCK | SOCK_CLOEXEC));
       if (fd.valid()) {
@@ -68,8 +74,8 @@ class Acceptor final : public base::LocalCounted<Acceptor> {
       } else if (errno == EAGAIN) {
         break;
       } else if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
-        pause();
-        return;
+        if (errno == EMFILE && gate_.on_exhausted) loop_->turn([&] { gate_.on_exhausted(); });
+        return pause(kPause);
       }  // all else belongs to that one connection, which is over
     }
     if (socket_.is_open()) wait();
@@ -88,8 +94,8 @@ class Acceptor final : public base::LocalCounted<Acceptor> {
     });
   }
 
-  void pause() {
-    pause_.expires_after(kPause);
+  void pause(Duration span) {
+    pause_.expires_after(span);
     pause_.async_wait([self = base::Ref<Acceptor>::share(this)](const asio::error_code& error) {
       if (!error && self->socket_.is_open()) self->accept_some();
     });
@@ -100,6 +106,7 @@ class Acceptor final : public base::LocalCounted<Acceptor> {
   AsioLoop::Timer pause_;
   const Endpoint local_;
   Listener::Accepted accepted_;
+  AcceptGate gate_;
 };
 
 class AsioListener final : public Listener {
@@ -111,6 +118,7 @@ class AsioListener final : public Listener {
 
   void start(Accepted accepted) override { acceptor_->start(std::move(accepted)); }
   const Endpoint& local() const override { return acceptor_->local(); }
+  void set_gate(AcceptGate gate) { acceptor_->set_gate(std::move(gate)); }
 
  private:
   base::Ref<Acceptor> acceptor_;
@@ -218,6 +226,10 @@ Result<std::unique_ptr<Listener>> make_asio_listener(AsioLoop& loop, const Endpo
 void asio_connect(AsioLoop& loop, const Endpoint& to, Duration timeout,
                   UniqueFunction<void(Result<std::unique_ptr<Stream>>)> done) {
   base::Ref<Connector>::share(new Connector(loop, to, std::move(done)))->start(timeout);
+}
+
+void set_gate(Listener& listener, AcceptGate gate) {
+  if (auto* const real = dynamic_cast<AsioListener*>(&listener)) real->set_gate(std::move(gate));
 }
 
 }  // namespace discovery::env

@@ -4,6 +4,7 @@
 /// The interface between the gRPC server and its services. Threads: the loop's. Blocks: never.
 
 #include <cstddef>
+#include <cstdint>
 #include <string_view>
 #include <vector>
 
@@ -39,6 +40,7 @@ class ServerCall {
   virtual void set_authorized() = 0;
   /// The client's IP address, if it has one.
   virtual std::string_view remote_address() const = 0;
+  virtual std::uint16_t remote_port() const = 0;
 };
 
 /// Serves one call, and is destroyed when that ends for any reason. It is called and destroyed from the loop,

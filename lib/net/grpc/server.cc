@@ -51,7 +51,7 @@ class Server::Connection final : private http2::ServerSession::Owner {
   Server& server_;
   const std::uint64_t number_;
   const ConnectionPolicy policy_;
-  const std::string remote_address_;
+  const env::Endpoint remote_;
   base::ListLink<Connection> expendable_link_{this};
   std::size_t bytes_ = 0, authorized_calls_ = 0;
   http2::ServerSession session_;
@@ -74,7 +74,8 @@ class Server::ActiveCall final : public ServerCall {
   std::string_view path() const override { return head_.path; }
   const std::vector<http2::Field>& all_metadata() const override { return head_.fields; }
   std::string_view metadata(std::string_view key) const override { return find_field(head_, key); }
-  std::string_view remote_address() const override { return connection_.remote_address_; }
+  std::string_view remote_address() const override { return connection_.remote_.address; }
+  std::uint16_t remote_port() const override { return connection_.remote_.port; }
 
   void add_response_metadata(http2::Field field) override {
     if (!responded_ && !ended_) response_metadata_.push_back(std::move(field));
@@ -262,7 +263,7 @@ Server::Connection::Connection(Server& server, std::uint64_t number, std::unique
     : server_(server),
       number_(number),
       policy_(policy),
-      remote_address_(stream->remote().address),
+      remote_(stream->remote()),
       session_(server.env_, std::move(stream),
                {.max_streams = server.options_.max_calls_per_connection,
                 .max_head_bytes = server.options_.max_metadata_bytes,
