@@ -6,41 +6,82 @@
 #include "lib/agent/config/connection_limits.h"
 
 namespace discovery::node {
+namespace {
 
-void DescriptorBudget::add(Kind kind, Pool pool) { kinds_[kind].emplace_back(std::move(pool)); }
+std::uint64_t minus_or_zero(std::uint64_t a, std::uint64_t b) { return a - std::min(a, b); }
 
-bool DescriptorBudget::admit(std::uint64_t in_use, std::uint64_t limit) {
-  const std::uint64_t reserve = config::reserved_files(limit);
-  const std::uint64_t budget = limit - reserve, ceiling = budget + reserve / 4;
-  if (in_use < budget) return true;
-  const std::uint64_t staying = in_use - std::min<std::uint64_t>(closing_, in_use);
-  // While there is room for them, a few are spared: they may be newcomers whose token has not arrived yet.
-  const std::uint64_t room = ceiling - std::min(staying + 1, ceiling);
-  if (staying >= budget) push_out(room);
-  if (staying > budget) push_out(room + 1);  // repays what was borrowed
-  return in_use < ceiling;
+std::uint64_t leaving_eighths(DescriptorBudget::Usage usage, unsigned eighths) {
+  return usage.available - config::reserved_files(usage.available) * eighths / 8;
 }
 
-void DescriptorBudget::push_out(std::size_t spared) {
-  const Pool* chosen = nullptr;
-  for (const auto& [kind, pools] : kinds_) {
-    const Pool* fullest = nullptr;
+/// Beyond this many descriptors, connections give way.
+std::uint64_t budget_of(DescriptorBudget::Usage usage) { return leaving_eighths(usage, 5); }
+
+std::uint64_t ceiling_of(DescriptorBudget::Usage usage, DescriptorBudget::Claimant claimant) {
+  return leaving_eighths(usage, static_cast<unsigned>(claimant));
+}
+
+}  // namespace
+
+/// Another loop still counts the connections that it has been told to close.
+std::size_t DescriptorBudget::Entry::expendable() const {
+  return minus_or_zero(pool.expendable(), pool.loop.is_main() ? 0 : closing());
+}
+
+void DescriptorBudget::add(Kind kind, Pool pool) {
+  kinds_[kind].push_back({std::move(pool), std::make_shared<char>()});
+}
+
+bool DescriptorBudget::is_tight(Usage usage) { return usage.held >= budget_of(usage); }
+
+std::size_t DescriptorBudget::closing() const {
+  std::size_t total = 0;
+  for (const auto& [kind, entries] : kinds_) {
+    for (const Entry& entry : entries) total += entry.closing();
+  }
+  return total;
+}
+
+bool DescriptorBudget::admit(Usage usage, Claimant claimant) {
+  if (!is_tight(usage)) return true;
+  const std::uint64_t ceiling = ceiling_of(usage, claimant);
+  std::uint64_t staying = minus_or_zero(usage.held, closing()) + 1;
+  // While there is room for them, a few are spared: they may be newcomers whose token has not arrived yet.
+  while (staying > budget_of(usage) && push_out(minus_or_zero(ceiling, staying))) --staying;
+  return staying <= ceiling;
+}
+
+bool DescriptorBudget::must_wait(Usage usage, Claimant claimant) const {
+  return usage.held >= ceiling_of(usage, claimant) && closing() > 0;
+}
+
+bool DescriptorBudget::fits_outbound(Usage usage) const {
+  if (!is_tight(usage)) return true;
+  if (usage.held >= ceiling_of(usage, Claimant::kOutbound)) return false;
+  for (const auto& [kind, entries] : kinds_) {
+    for (const Entry& entry : entries) usage.held = minus_or_zero(usage.held, entry.pool.expendable());
+  }
+  return !is_tight(usage);
+}
+
+bool DescriptorBudget::push_out(std::size_t spared) {
+  const Entry* chosen = nullptr;
+  for (const auto& [kind, entries] : kinds_) {
+    const Entry* fullest = nullptr;
     std::size_t total = 0, most = 0;
-    for (const Pool& pool : pools) {
-      const std::size_t count = pool.expendable();
+    for (const Entry& entry : entries) {
+      const std::size_t count = entry.expendable();
       total += count;
-      if (count > most) fullest = &pool;
+      if (count > most) fullest = &entry;
       most = std::max(most, count);
     }
     if (total > spared) chosen = fullest;
     spared = std::max(spared, total);
   }
-  if (chosen == nullptr) return;
-  ++closing_;
-  chosen->loop.send([this, chosen] {
-    chosen->push_out();
-    --closing_;
-  });
+  if (chosen == nullptr) return false;
+  chosen->pool.loop.send(
+      [chosen, pending = std::make_shared<Closing>(chosen->anchor)] { chosen->pool.push_out(pending); });
+  return true;
 }
 
 }  // namespace discovery::node

@@ -1,6 +1,7 @@
 #include "lib/node/front_ends.h"
 
 #include <algorithm>
+#include <limits>
 #include <optional>
 #include <utility>
 
@@ -53,7 +54,10 @@ struct FrontEnds::Servers {
 FrontEnds::FrontEnds(const Parts& parts) : parts_(parts), by_loop_(parts.loops.count() + 1) {}
 FrontEnds::~FrontEnds() = default;
 
-void FrontEnds::start(std::function<dns::ResponderSetup()> dns) {
+void FrontEnds::start(std::function<dns::ResponderSetup()> dns, dns::Forwarder& forwarder) {
+  forwarder_ = &forwarder;
+  if (config::ranks_connections(parts_.config))
+    forwarder.set_budget([this] { return admit_outbound(forwarder_->under_way()); });
   dns_setup_ = std::move(dns);
   parts_.loops.set_up_each([this](env::Loop& loop) {
     by_loop_[loop.number()] = std::make_unique<Servers>(loop, parts_, group_, dns_setup_());
@@ -64,49 +68,78 @@ void FrontEnds::start(std::function<dns::ResponderSetup()> dns) {
 
 void FrontEnds::add_to_budget(Servers& servers) {
   using Kind = DescriptorBudget::Kind;
+  using Closing = DescriptorBudget::Closing;
   env::Loop& loop = servers.loop;
   budget_.add(Kind::kHttp, {loop, [&http = servers.http] { return http.counters().expendable; },
-                            [&http = servers.http] { http.push_out(); }});
+                            [&http = servers.http](const Closing&) { http.push_out(); }});
   budget_.add(Kind::kHandshake, {loop, [&tls = servers.handshakes] { return tls.pending(); },
-                                 [&tls = servers.handshakes] { tls.push_out(); }});
+                                 [&tls = servers.handshakes](const Closing&) { tls.push_out(); }});
   budget_.add(Kind::kDns,
               {loop, [&dns = servers.tcp_dns] { return dns ? dns->counters().open : base::Counter(); },
-               [&dns = servers.tcp_dns] {
+               [&dns = servers.tcp_dns](const Closing&) {
                  if (dns) dns->push_out();
                }});
   if (!loop.is_main()) return;
-  budget_.add(Kind::kGrpc,
-              {loop, [this] { return parts_.grpc.expendable(); }, [this] { parts_.grpc.push_out(); }});
+  const auto push_out_grpc = [this](const Closing& closing) {
+    parts_.grpc.push_out();
+    // The socket is closed on one of the serving loops, ahead of this task.
+    for (Servers* const each : started_) each->loop.send([closing] {});
+  };
+  budget_.add(Kind::kGrpc, {loop, [this] { return parts_.grpc.expendable(); }, push_out_grpc});
   if (rpc::Port* const port = parts_.server_port) {
     budget_.add(Kind::kServerPort,
-                {loop, [port] { return port->expendable(); }, [port] { port->push_out(); }});
-    port->set_budget([this] { return has_descriptor(); });
+                {loop, [port] { return port->expendable(); }, [port](const Closing&) { port->push_out(); }});
+    port->set_budget([this] { return has_descriptor(Claimant::kServerPort); }, gate(Claimant::kServerPort));
   }
   if (parts_.logins != nullptr && config::ranks_connections(parts_.config))
-    parts_.logins->set_budget([this] { return admit_login(); });
+    parts_.logins->set_budget([this] { return admit_outbound(parts_.logins->under_way()); });
 }
 
-/// Logins cannot give way, so they get only a part of the descriptors.
-bool FrontEnds::admit_login() {
-  const std::uint64_t limit = open_file_limit();
-  if (limit != 0 && parts_.logins->under_way() >= limit / 4) return false;
+env::AcceptGate FrontEnds::gate(Claimant claimant) {
+  if (!config::ranks_connections(parts_.config)) return {};
+  return {.must_wait = [this, claimant] { return budget_.must_wait(descriptor_usage(), claimant); },
+          .on_exhausted =
+              [this, claimant] {
+                measure_at_ = {};
+                has_descriptor(claimant);
+              }};
+}
+
+DescriptorBudget::Usage FrontEnds::descriptor_usage() {
+  std::uint64_t held =
+      http_dealer_.seated() + grpc_dealer_.seated() + dns_dealer_.seated() + forwarder_->under_way();
+  if (parts_.server_port != nullptr) held += parts_.server_port->connections();
+  if (parts_.logins != nullptr) held += parts_.logins->under_way();
+  if (const Duration now = parts_.env.clock().monotonic(); now >= measure_at_) {
+    file_limit_ = open_file_limit();
+    if (file_limit_ == 0) file_limit_ = std::numeric_limits<std::uint64_t>::max();
+    other_files_ = std::min(std::max(open_files(), held) - held, file_limit_);
+    // Older kernels have to list the descriptors, so measuring gets a fixed part of the loop's time.
+    constexpr int kIntervalPerCost = 50;
+    measure_at_ = now + (parts_.env.clock().monotonic() - now) * kIntervalPerCost;
+  }
+  return {.held = held, .available = file_limit_ - other_files_};
+}
+
+/// These sockets cannot give way, so they get only a part of the descriptors.
+bool FrontEnds::admit_outbound(std::size_t under_way) {
+  const DescriptorBudget::Usage usage = descriptor_usage();
   // Room is made later, since it could close the connection that is being served.
-  parts_.env.post(lifetime_.guard([this] { has_descriptor(); }));
-  return true;
+  if (DescriptorBudget::is_tight(usage))
+    parts_.env.post(lifetime_.guard([this] { budget_.admit(descriptor_usage(), Claimant::kOutbound); }));
+  return under_way < file_limit_ / 4 && budget_.fits_outbound(usage);
 }
 
-bool FrontEnds::has_descriptor() {
-  const std::uint64_t limit = config::ranks_connections(parts_.config) ? open_file_limit() : 0;
-  if (limit == 0) return true;
-  std::size_t in_use = http_dealer_.seated() + grpc_dealer_.seated() + dns_dealer_.seated();
-  if (parts_.server_port != nullptr) in_use += parts_.server_port->connections();
-  if (parts_.logins != nullptr) in_use += parts_.logins->under_way();
-  if (budget_.admit(in_use, limit)) return true;
+bool FrontEnds::has_descriptor(Claimant claimant) {
+  if (!config::ranks_connections(parts_.config)) return true;
+  const DescriptorBudget::Usage usage = descriptor_usage();
+  if (budget_.admit(usage, claimant)) return true;
   if (warnings_.allow(parts_.env.clock().monotonic()))
     parts_.env.log().write(Level::kWarn, "agent",
-                           "refusing connections: callers hold " + std::to_string(in_use) + " of " +
-                               std::to_string(limit) +
-                               " file descriptors; raise the open file limit (ulimit -n)");
+                           "refusing connections: callers hold " + std::to_string(usage.held) + " of " +
+                               std::to_string(file_limit_) +
+                               " file descriptors, and the rest of the process " +
+                               std::to_string(other_files_) + "; raise the open file limit (ulimit -n)");
   return false;
 }
 

@@ -6,6 +6,8 @@
 
 #include "lib/cluster/rpc/port.h"
 #include "lib/cluster/server/acl/logins.h"
+#include "lib/foundation/env/accept_gate.h"
+#include "lib/frontend/dns/forwarder.h"
 #include "lib/frontend/dns/tcp_server.h"
 #include "lib/net/grpc/server.h"
 #include "lib/net/http1/server.h"
@@ -29,6 +31,7 @@ class FrontEnds {
     rpc::Port* server_port;  ///< shares the file descriptors; may be null
     server::Logins* logins;  ///< likewise
   };
+  using Claimant = DescriptorBudget::Claimant;
   using StreamPtr = std::unique_ptr<env::Stream>;
 
   explicit FrontEnds(const Parts& parts);
@@ -45,7 +48,9 @@ class FrontEnds {
   /// @}
 
   /// Once, before any connection.
-  void start(std::function<dns::ResponderSetup()> dns);
+  void start(std::function<dns::ResponderSetup()> dns, dns::Forwarder& forwarder);
+  /// For the listeners whose connections are served here.
+  env::AcceptGate gate(Claimant claimant = Claimant::kClientPort);
   /// Applies the current limits, default token and DNS zone on every loop before it returns.
   void reconfigure();
   /// Closes DNS connections.
@@ -62,15 +67,20 @@ class FrontEnds {
   void configure(Servers& servers);
   void add_to_budget(Servers& servers);
   /// Whether a caller may take another file descriptor. Makes room for it.
-  bool has_descriptor();
-  bool admit_login();
+  bool has_descriptor(Claimant claimant = Claimant::kClientPort);
+  /// The same for a login or a query to a recursor, of which `under_way` exist.
+  bool admit_outbound(std::size_t under_way);
+  DescriptorBudget::Usage descriptor_usage();
   void take_grpc(env::Loop& loop, StreamPtr stream, bool is_peer);
 
   const Parts parts_;
   std::function<dns::ResponderSetup()> dns_setup_;
   bool closing_ = false;
   env::Dealer http_dealer_{parts_.loops}, grpc_dealer_{parts_.loops}, dns_dealer_{parts_.loops};
+  const dns::Forwarder* forwarder_ = nullptr;
   DescriptorBudget budget_;
+  std::uint64_t file_limit_ = 0, other_files_ = 0;  ///< as last measured; the latter are not held by callers
+  Duration measure_at_{};
   base::RateLimiter warnings_{std::chrono::minutes(1), 1};
   http1::ServerGroup group_{parts_.env};
   /// By loop number; null until the loop starts. Never resized, since each loop reads its element.

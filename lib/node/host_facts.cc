@@ -218,7 +218,7 @@ std::uint64_t open_files() {
   std::error_code error;
   for (std::filesystem::directory_iterator at("/proc/self/fd", error), end; at != end; at.increment(error))
     ++count;
-  return count;
+  return error == std::errc::too_many_files_open ? open_file_limit() : count;
 }
 
 std::optional<diagnosis::DiskSpace> disk_space(const std::string& path) {

@@ -31,5 +31,7 @@ std::string architecture();
 
 /// The soft limit of this process; 0 if it is unknown.
 std::uint64_t open_file_limit();
+/// How many file descriptors this process holds; 0 if that is unknown.
+std::uint64_t open_files();
 
 }  // namespace discovery::node

@@ -112,7 +112,7 @@ grpc::ServerOptions grpc_options(const Config& config) {
 }
 
 Status Listeners::start() {
-  parts_.front_ends.start([this] { return dns_setup(); });
+  parts_.front_ends.start([this] { return dns_setup(); }, forwarder_);
   if (Status status = listen_http(); !status.ok()) return status;
   for (const bool secured : {false, true}) {
     if (Status status = listen_grpc(secured); !status.ok()) return status;
@@ -121,6 +121,7 @@ Status Listeners::start() {
 }
 
 void Listeners::serve(std::unique_ptr<env::Listener> socket, env::Listener::Accepted accepted) {
+  env::set_gate(*socket, parts_.front_ends.gate());
   sockets_.emplace_back(std::move(socket))->start(std::move(accepted));
 }
 

@@ -209,10 +209,10 @@ void Forwarder::ask(std::string query, Transport transport, std::shared_ptr<cons
 
 void Forwarder::begin(std::string query, Transport transport, const std::shared_ptr<const Zone>& zone,
                       Done done) {
-  if (under_way_.size() >= kMaxUnderWay) {
+  if (under_way_.size() >= kMaxUnderWay || (has_descriptor_ && !has_descriptor_())) {
     tally_.refused.fetch_add(1, std::memory_order_relaxed);
     return done(Status(Code::kResourceExhausted, "too many queries are waiting for recursors (limit " +
-                                                     std::to_string(kMaxUnderWay) + ")"));
+                                                     std::to_string(under_way_.size()) + ")"));
   }
   tally_.asked.fetch_add(1, std::memory_order_relaxed);
   under_way_.push_front(

@@ -3,9 +3,11 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <list>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include <discovery/async.h>
 #include <discovery/status.h>
@@ -54,11 +56,16 @@ class Forwarder final : public Recursor {
 
   void ask(std::string query, Transport transport, std::shared_ptr<const Zone> zone, Done done) override;
 
+  /// Each holds a socket. Threads: the loop's.
+  std::size_t under_way() const noexcept { return under_way_.size(); }
+  /// `has_descriptor` is asked on the loop for each query, which otherwise gets kResourceExhausted.
+  void set_budget(std::function<bool()> has_descriptor) { has_descriptor_ = std::move(has_descriptor); }
+
   struct Counters {
     std::uint64_t asked = 0;     ///< queries that were forwarded
     std::uint64_t attempts = 0;  ///< the servers that they were sent to
     std::uint64_t failed = 0;    ///< queries that nobody answered
-    std::uint64_t refused = 0;   ///< by kMaxUnderWay
+    std::uint64_t refused = 0;   ///< by kMaxUnderWay or the budget
   };
   /// Threads: safe; the numbers are each right, if not of one instant.
   Counters counters() const noexcept;
@@ -75,6 +82,7 @@ class Forwarder final : public Recursor {
 
   env::Env& env_;
   base::Lifetime lifetime_;
+  std::function<bool()> has_descriptor_;
   Tally tally_;
   Exchanges under_way_;
 };
