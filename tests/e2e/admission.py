@@ -13,6 +13,7 @@ import pathlib
 import re
 import resource
 import select
+import signal
 import socket
 import struct
 import sys
@@ -44,17 +45,19 @@ RPC_METHODS = names_in(r'"([A-Z]\w+\.[A-Z]\w+)"', "lib/cluster/rpc")
 GRPC_METHODS = names_in(r'"(/[a-z][a-z0-9.]*\.[A-Z]\w+/\w*)"', "lib/cluster", "lib/frontend", "lib/model")
 
 
-def start(address, *flags, files=4096, sink="", per_address=0):
-    """An agent with 2 GiB of memory, whose state and logs share a disk of 48 MiB."""
+def start(address, *flags, files=4096, sink="", per_address=0, inherited=0):
+    """An agent with 2 GiB of memory, whose state and logs share a disk of 48 MiB. It starts with `inherited` open files."""
     os.mkdir(address)
     command("mount", "-t", "tmpfs", "-o", "size=48m", "tmpfs", address)
     role = ["-server", "-bootstrap", PATIENT] if address == SERVER else [f"-retry-join={SERVER}"]
-    spawn(address, "prlimit", f"--nofile={files}", f"--data={2 << 30}", DAEMON, "agent", "-ui", "-grpc-port=8502", *role,
-          *agent_flags(address.replace(".", "-"), address, address), DEFAULT_DENY, f"-log-file={address}/agent.txt",
-          '-hcl=acl { token_ttl = "1s" } performance { event_loops = 2 }',
-          f"-hcl=limits {{ http_max_conns_per_client = {per_address} }}",
-          f'-hcl=audit {{ enabled = true sink "main" {{ path = "{address}/audit.json" {sink} }} }}', *flags)
+    agent = spawn(address, "bash", "-c", f'for _ in $(seq {inherited}); do exec {{file}}</dev/null; done; exec "$@"', "-",
+                  "prlimit", f"--nofile={files}", f"--data={2 << 30}", DAEMON, "agent", "-ui", "-grpc-port=8502", *role,
+                  *agent_flags(address.replace(".", "-"), address, address), DEFAULT_DENY, f"-log-file={address}/agent.txt",
+                  '-hcl=acl { token_ttl = "1s" } performance { event_loops = 2 }',
+                  f"-hcl=limits {{ http_max_conns_per_client = {per_address} }}",
+                  f'-hcl=audit {{ enabled = true sink "main" {{ path = "{address}/audit.json" {sink} }} }}', *flags)
     wait_for("the agent", lambda: call(address, "kv/x", 1))
+    return agent
 
 
 def audit_lines(address):
@@ -258,6 +261,17 @@ def grpc_calls(requests):
     return data
 
 
+def subscription(token):
+    return b"\x08\x01\x1a%c%s\x52\x08\x0a\x06consul" % (len(token), token.encode())
+
+
+def subscribe(crowd, source=""):
+    request = ("/subscribe.StateChangeSubscription/Subscribe", "", subscription(ROOT_TOKEN))
+    line = crowd.send(SERVER, 8300, b"\x08" + grpc_calls([request]), source)
+    expect("a subscription", b"serfHealth" in read_until(line, b"serfHealth"))
+    return line
+
+
 def grpc_services():
     start(SERVER, files=FEW_FILES)
     expect("the table of services", len(GRPC_METHODS) > 12)
@@ -272,15 +286,10 @@ def grpc_services():
         eventually("a new call", lambda: b"CERTIFICATE" in read_until(crowd.send(SERVER, 8502, roots), b"CERTIFICATE"), 30, 0.2)
         expect("the earlier call", still_open({"open": watching}, 0.1), ["open"])
     with step("the server port"), Crowd() as crowd:
-        def subscription(token):
-            return b"\x08\x01\x1a%c%s\x52\x08\x0a\x06consul" % (len(token), token.encode())
-
         for token in ("", STRANGER):
             calls = list(itertools.product(GRPC_METHODS, [token], (subscription(token), None)))
             crowd.send(SERVER, 8300, b"\x08" + grpc_calls(calls * 60))
-        subscribe = ("/subscribe.StateChangeSubscription/Subscribe", "", subscription(ROOT_TOKEN))
-        line = crowd.send(SERVER, 8300, b"\x08" + grpc_calls([subscribe]))
-        expect("a subscription", b"serfHealth" in read_until(line, b"serfHealth"))
+        subscribe(crowd)
 
 
 def rpc_is_served(caller, token=ROOT_TOKEN):
@@ -293,15 +302,16 @@ def saves_snapshot():
     return attempt(SERVER, "GET", f"/v1/snapshot?token={ROOT_TOKEN}", timeout=2).status == 200
 
 
+def open_watches(crowd, token, count):
+    """Returns how many were served before the first that was not."""
+    return next((n for n in range(count) if b" 200 " not in read_until(crowd.ask(SERVER, token, "/v1/watch"), b"\n")), count)
+
+
 def open_files():
-    start(SERVER, files=FEW_FILES)
+    agent = start(SERVER, files=FEW_FILES)
 
     def expect_room_for_watches(crowd):
-        for number in range(FEW_FILES * 3 // 4):
-            head = read_until(crowd.ask(SERVER, ROOT_TOKEN, "/v1/watch"), b"\n")
-            if b" 200 " not in head:
-                expect(f"watch {number}", head, b"200")
-                break
+        expect("watches", open_watches(crowd, ROOT_TOKEN, FEW_FILES * 3 // 4), FEW_FILES * 3 // 4)
 
     with step("one port may use the file descriptors that the others leave"), Crowd() as crowd:
         expect_room_for_watches(crowd)
@@ -313,6 +323,12 @@ def open_files():
             read_until(crowd.ask(SERVER, "", "/v1/watch"), b"\n")
         ended = select.select(first, [], [], PATIENCE)[0]
         expect("the statuses", {read_until(line, b"\n")[:12] for line in ended}, {b"HTTP/1.1 429"})
+    with step("a burst waits while others give way"), Crowd() as crowd:
+        open_watches(crowd, "", FEW_FILES)
+        agent.send_signal(signal.SIGSTOP)
+        burst = [crowd.ask(SERVER, ROOT_TOKEN, "/v1/kv/x") for _ in range(120)]
+        agent.send_signal(signal.SIGCONT)
+        expect("the statuses", {read_until(line, b"\n")[:12] for line in burst}, {b"HTTP/1.1 200"})
     with step("all ports together leave file descriptors"), Crowd() as crowd:
         earlier = Caller(SERVER, 8300)
         expect("an RPC call", rpc_is_served(earlier))
@@ -328,6 +344,27 @@ def open_files():
             row[3] == "0A" and not row[4].endswith(":00000000") for row in map(str.split, TCP_TABLE.read_text().splitlines())))
         eventually("a write", lambda: call(SERVER, "kv/served", 1))
         expect_room_for_watches(crowd)
+
+
+def other_files():
+    start(SERVER, f"-recursor={CLIENT}", '-hcl=dns_config { recursor_timeout = "1m" }', files=FEW_FILES, inherited=150)
+    with step("the files of the rest of the process count"), Crowd() as crowd:
+        expect("newcomers", open_watches(crowd, "", FEW_FILES), FEW_FILES)
+        expect("a snapshot", saves_snapshot())
+    with step("HTTP callers leave file descriptors to the server port"), Crowd() as crowd:
+        expect("a limit", 250 < open_watches(crowd, ROOT_TOKEN, FEW_FILES) < FEW_FILES)
+        for _ in range(5):
+            subscribe(crowd)
+        eventually("the warning", lambda: "refusing connections" in pathlib.Path(f"{SERVER}.log").read_text())
+    with step("queries to a silent recursor leave file descriptors"), Crowd() as crowd:
+        recursor, asker = (crowd.enter_context(socket.socket(type=socket.SOCK_DGRAM)) for _ in range(2))
+        eventually("a snapshot", saves_snapshot)
+        until("the earlier connections have ended", lambda: gauge("http.connections") < 3)
+        recursor.bind((CLIENT, 53))
+        for number in range(FEW_FILES):
+            asker.sendto(struct.pack(">6H", number, 256, 1, 0, 0, 0) + b"\4t%03d\0\0\1\0\1" % number, (SERVER, 8600))
+            select.select([recursor, asker], [], [], PATIENCE)[0][0].recv(512)
+        expect("their sockets", len(TCP_TABLE.with_name("udp").read_text().splitlines()) < FEW_FILES // 3)
 
 
 def server_port():
@@ -347,6 +384,39 @@ def server_port():
         expect("the limit holds for them", add_caller(), False)
         expect("the earlier connections", [rpc_is_served(one) for one in callers[:4]], [True, False, False, False])
 
+    def survivors(crowd, source, lines):
+        silent = [crowd.send(SERVER, 8300, b"\0", source) for _ in range(8)]
+        expect("a silent connection gives way", still_open({"third": silent[2]}, PATIENCE), [])
+        return still_open(lines, 0.1)
+
+    with step("subscriptions and snapshots with a token do not give way"), Crowd() as crowd:
+        restore = b"\x05" + pack({"Op": 1, "Datacenter": "dc1", "Token": ROOT_TOKEN})
+        lines = {"snapshot": crowd.send(SERVER, 8300, restore, "127.0.1.1"), "subscription": subscribe(crowd, "127.0.1.1")}
+        expect("the open ones", survivors(crowd, "127.0.1.1", lines), list(lines))
+    with step("nor does a shared connection when one of its tokens is deleted"), Crowd() as crowd:
+        with doomed_token() as token:
+            calls = rpc_calls([("Catalog.ListNodes", ROOT_TOKEN), ("Catalog.ListNodes", token), ("Last.Call", "")])
+            read_until(line := crowd.send(SERVER, 8300, calls, "127.0.1.2"), b"Last")
+        time.sleep(1)  # between two checks of the tokens
+        expect("the open ones", survivors(crowd, "127.0.1.2", {"shared": line}), ["shared"])
+    with step("nor do the calls of a server"), Crowd() as crowd:
+        read_until(line := crowd.send(SERVER, 8300, rpc_calls([("Status.Ping", "")]), SERVER), b"Ping")
+        expect("the open ones", survivors(crowd, SERVER, {"calls": line}), ["calls"])
+
+
+def former_server():
+    start(SERVER, "-hcl=limits { rpc_max_conns_per_client = 12 }")
+    other = start(CLIENT, "-server", "-serf-wan-port=-1")
+    with step("the address of a server that has left has the usual limit"), Crowd() as crowd:
+        crowd.ask(CLIENT, ROOT_TOKEN, "/v1/agent/leave", "PUT")
+        until("it has left", lambda: any(member["Status"] == 3 for member in call(SERVER, "agent/members")))
+        other.kill()
+        until("it is no peer", lambda: len(call(SERVER, "operator/raft/configuration")["Servers"]) == 1)
+        for _ in range(12):
+            subscribe(crowd, CLIENT)
+        ping = rpc_calls([("Status.Ping", "")])
+        eventually("a refusal", lambda: b"Ping" not in read_until(crowd.send(SERVER, 8300, ping, CLIENT), b"Ping"))
+
 
 def logins():
     start(SERVER, files=FEW_FILES // 2)
@@ -358,6 +428,13 @@ def logins():
                   "CACert": call(SERVER, "connect/ca/roots")["Roots"][0]["RootCert"]}
         expect("the method", bool(call(SERVER, "acl/auth-method", {"Name": "k", "Type": "kubernetes", "Config": config})))
         flood = rpc_calls([("ACL.Login", "")] * 300, Auth={"AuthMethod": "k", "BearerToken": jwt})
+        expect("a limit", b"concurrent logins" in read_until(crowd.send(SERVER, 8300, flood), b"concurrent logins"))
+        expect("a snapshot", saves_snapshot())
+    with step("also when callers with a token hold most"), Crowd() as crowd:
+        provider = crowd.enter_context(socket.create_server((SERVER, 0), backlog=FEW_FILES))
+        config["Host"] = f"https://{SERVER}:{provider.getsockname()[1]}"
+        expect("the method", bool(call(SERVER, "acl/auth-method/k", {"Name": "k", "Type": "kubernetes", "Config": config})))
+        expect("watches", open_watches(crowd, ROOT_TOKEN, 180), 180)
         expect("a limit", b"concurrent logins" in read_until(crowd.send(SERVER, 8300, flood), b"concurrent logins"))
         expect("a snapshot", saves_snapshot())
 
@@ -472,6 +549,21 @@ def client_rate():
         eventually("the agent's own sync", lambda: call(SERVER, "health/service/web?passing") == [])
 
 
+def own_calls():
+    start(SERVER)
+    owner = call(SERVER, "acl/token", {"ServiceIdentities": [{"ServiceName": "web"}]})["SecretID"]
+    start(CLIENT, "-hcl=limits { rpc_rate = 0.001 rpc_max_burst = 50 }", f'-hcl=acl {{ tokens {{ default = "{owner}" }} }}')
+    with step("catalog writes of callers do not use the agent's part of the RPC rate"):
+        call(CLIENT, "agent/service/register", {"Name": "web", "Check": {"TTL": "1h", "Status": "passing"}}, token="")
+        eventually("the service", lambda: call(SERVER, "health/service/web?passing"))
+        node = {"Node": "x", "Address": SERVER}
+        statuses = [attempt(CLIENT, "PUT", f"/v1/catalog/register?token={STRANGER}", node).status for _ in range(70)]
+        expect("the limit", statuses[-1], 429)
+        time.sleep(1)  # the agent forgets the default token
+        expect("the update", attempt(CLIENT, "PUT", "/v1/agent/check/fail/service:web").status, 200)
+        eventually("the agent's own sync", lambda: call(SERVER, "health/service/web?passing") == [])
+
+
 def rates():
     start(SERVER, '-hcl=limits { request_limits { mode = "enforcing" read_rate = 2 write_rate = 2 } }')
     for method, refusal in (("GET", 429), ("PUT", 503)):
@@ -527,7 +619,7 @@ def disk():
 
 SCENARIOS = {one.__name__: one for one in (http_routes, streams, rpc_methods, grpc_services, open_files, shared_address,
                                            server_port, logins, process_monitors, http_memory, rpc_buffers, default_allow,
-                                           client_rate, rates, refusals, disk)}
+                                           other_files, former_server, client_rate, own_calls, rates, refusals, disk)}
 
 
 def play(name):
