@@ -44,10 +44,10 @@ std::size_t DescriptorBudget::closing() const {
 
 bool DescriptorBudget::admit(Usage usage, Claimant claimant) {
   if (!is_tight(usage)) return true;
-  const std::uint64_t ceiling = ceiling_of(usage, claimant);
+  const std::uint64_t budget = budget_of(usage), ceiling = ceiling_of(usage, claimant);
   std::uint64_t staying = minus_or_zero(usage.held, closing()) + 1;
   // While there is room for them, a few are spared: they may be newcomers whose token has not arrived yet.
-  while (staying > budget_of(usage) && push_out(minus_or_zero(ceiling, staying))) --staying;
+  while (staying > budget && push_out(staying > ceiling ? 0 : ceiling - budget)) --staying;
   return staying <= ceiling;
 }
 

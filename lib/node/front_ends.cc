@@ -109,16 +109,18 @@ DescriptorBudget::Usage FrontEnds::descriptor_usage() {
   std::uint64_t held =
       http_dealer_.seated() + grpc_dealer_.seated() + dns_dealer_.seated() + forwarder_->under_way();
   if (parts_.server_port != nullptr) held += parts_.server_port->connections();
-  if (parts_.logins != nullptr) held += parts_.logins->under_way();
+  const std::uint64_t logins = parts_.logins != nullptr ? parts_.logins->under_way() : 0;
   if (const Duration now = parts_.env.clock().monotonic(); now >= measure_at_) {
     file_limit_ = open_file_limit();
     if (file_limit_ == 0) file_limit_ = std::numeric_limits<std::uint64_t>::max();
-    other_files_ = std::min(std::max(open_files(), held) - held, file_limit_);
+    // It is unknown how many logins have their socket yet, so the earlier value stays if it is possible.
+    const std::uint64_t rest = std::min(std::max(open_files(), held) - held, file_limit_);
+    other_files_ = std::clamp(other_files_, rest - std::min(rest, logins), rest);
     // Older kernels have to list the descriptors, so measuring gets a fixed part of the loop's time.
     constexpr int kIntervalPerCost = 50;
     measure_at_ = now + (parts_.env.clock().monotonic() - now) * kIntervalPerCost;
   }
-  return {.held = held, .available = file_limit_ - other_files_};
+  return {.held = held + logins, .available = file_limit_ - other_files_};
 }
 
 /// These sockets cannot give way, so they get only a part of the descriptors.
