@@ -87,6 +87,14 @@ Async<Unit> as_verified_caller(const Callers& callers, const Call& call,
                          }));
 }
 
+/// A registration that would end maintenance mode needs a verified token, as any other way to end it.
+Consistency consistency_for(NodeAgent& agent, const model::ServiceSpec& spec) {
+  if (!spec.replace_existing_checks) return Consistency::kDefault;
+  const std::string id = spec.service.id.empty() ? spec.service.name.str() : spec.service.id.str();
+  const Result<model::CheckPtr> check = now(agent.find_check("_service_maintenance:" + id));
+  return check.ok() && *check ? Consistency::kConsistent : Consistency::kDefault;
+}
+
 }  // namespace
 
 GuardedAgent::GuardedAgent(NodeAgent& agent, Callers callers, std::string node, bool conceal)
@@ -142,25 +150,30 @@ Status GuardedAgent::may_use_check(const Identity& who, Access wanted, const std
 Async<Unit> GuardedAgent::may_register_sidecar(model::ServiceSpec parent, Call call) {
   if (parent.service.id.empty()) parent.service.id = parent.service.name;
   if (!parent.sidecar->token.empty()) call.token = parent.sidecar->token;
-  return as_caller<Unit>(callers_, call,
-                         [this, sidecar = expand_sidecar(parent)](const Identity& who) -> Async<Unit> {
-                           const Status status = may_register(who, sidecar);
-                           return status.ok() ? Result<Unit>(Unit{}) : Result<Unit>(status);
-                         });
+  return as_caller<Unit>(
+      callers_, call,
+      [this, sidecar = expand_sidecar(parent)](const Identity& who) -> Async<Unit> {
+        const Status status = may_register(who, sidecar);
+        return status.ok() ? Result<Unit>(Unit{}) : Result<Unit>(status);
+      },
+      consistency_for(agent_, expand_sidecar(parent)));
 }
 
 Async<Unit> GuardedAgent::register_service(model::ServiceSpec spec, Call call) {
   if (spec.token.empty()) spec.token = call.token;  // the catalog is told in the caller's name
-  return as_caller<Unit>(callers_, call,
-                         [this, spec = std::move(spec), call](const Identity& who) mutable -> Async<Unit> {
-                           if (Status status = may_register(who, spec); !status.ok()) return status;
-                           if (!spec.sidecar) return agent_.register_service(std::move(spec), call);
-                           Async<Unit> permitted = may_register_sidecar(spec, call);
-                           return base::and_then_at_once<Unit>(
-                               std::move(permitted), [this, spec = std::move(spec), call](Unit) mutable {
-                                 return agent_.register_service(std::move(spec), call);
-                               });
-                         });
+  const Consistency consistency = consistency_for(agent_, spec);
+  return as_caller<Unit>(
+      callers_, call,
+      [this, spec = std::move(spec), call](const Identity& who) mutable -> Async<Unit> {
+        if (Status status = may_register(who, spec); !status.ok()) return status;
+        if (!spec.sidecar) return agent_.register_service(std::move(spec), call);
+        Async<Unit> permitted = may_register_sidecar(spec, call);
+        return base::and_then_at_once<Unit>(std::move(permitted),
+                                            [this, spec = std::move(spec), call](Unit) mutable {
+                                              return agent_.register_service(std::move(spec), call);
+                                            });
+      },
+      consistency);
 }
 
 Async<Unit> GuardedAgent::deregister_service(std::string id, Call call) {
