@@ -280,7 +280,8 @@ void Connection::receive_body() {
   incoming.decoder.start(incoming.head.framing, request.content_length.value_or(0), limit);
   request.body.reserve(std::min<std::uint64_t>(request.content_length.value_or(0), kBodyAtOnce));
   phase_ = Phase::kBody;
-  if (surplus_ && !protected_) server_->expose(*this, !server_->handler.is_anonymous(request));
+  if (surplus_ && !protected_)
+    server_->expose(*this, server_->handler.is_anonymous(request) ? Transfer::kNone : Transfer::kUnverified);
   wait_for(Wait::kBody);
   if (!incoming.head.expect_continue || request.version < 11 || in_.size() > incoming.head_size)
     return continue_body();

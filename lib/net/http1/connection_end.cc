@@ -19,7 +19,8 @@ bool Connection::end_waiting() {
   if (streamed_) (void)streamed_->upload.take_reader();
   end_anonymous();
   if (server_ != nullptr) --server_->counters.waiting;
-  if (stream_ && !end_listeners_.any()) server_->expose(*this, has_share_);
+  if (stream_ && !end_listeners_.any())
+    server_->expose(*this, has_share_ ? Transfer::kVerified : Transfer::kNone);
   if (stream_) return true;
   delete this;
   return false;

@@ -79,8 +79,9 @@ bool ServerState::joined(Supervised& connection, const std::string& address, boo
   if (surplus) {
     if (surplus_.count > 0 && surplus_.count >= options.max_refusals)
       surplus_.connections.front()->push_out();
-    if (transferring_.count > options.max_connections_per_address)
-      transferring_.connections.front()->push_out();
+    for (Surplus* const kind : {&unverified_, &verified_}) {
+      if (kind->count > options.max_connections_per_address) kind->connections.front()->push_out();
+    }
   }
   expose(connection);
   if (!surplus || connection.origin_ != nullptr) return true;
@@ -118,7 +119,7 @@ void ServerState::protect(Supervised& connection) {
   if (connection.origin_ != nullptr) ++connection.origin_->credentialed;
 }
 
-void ServerState::expose(Supervised& connection, bool transfers) {
+void ServerState::expose(Supervised& connection, Supervised::Transfer transfers) {
   unlist(connection);
   expendable_.push_back(connection.expendable_link_);
   ++counters.expendable;

@@ -80,9 +80,9 @@ class ServerState {
   bool admits(Supervised& connection, const env::Endpoint& client, bool has_credentials);
   /// A caller with credentials waits on `connection`, so it does not give way to others.
   void protect(Supervised& connection);
-  /// Makes it expendable, as the last to give way. If it is surplus and `transfers` a body for a caller with
-  /// credentials, which may be unverified, it competes only with others that do.
-  void expose(Supervised& connection, bool transfers = false);
+  /// Makes it expendable, as the last to give way. If it is surplus, it competes only with
+  /// connections that have the same kind of transfer.
+  void expose(Supervised& connection, Supervised::Transfer transfers = Supervised::Transfer::kNone);
   /// Ends the connection that has been idle for longest, or else an expendable one. False if there is none.
   bool push_out_idle();
 
@@ -145,7 +145,8 @@ class ServerState {
   };
 
   Surplus& surplus_of(const Supervised& connection) {
-    return connection.transfers_ ? transferring_ : surplus_;
+    if (connection.transfers_ == Supervised::Transfer::kNone) return surplus_;
+    return connection.transfers_ == Supervised::Transfer::kVerified ? verified_ : unverified_;
   }
   /// Undoes protect() or expose().
   void unlist(Supervised& connection);
@@ -166,7 +167,7 @@ class ServerState {
   std::size_t kept_bodies_ = 0;  // the memory of bodies in incoming_
   std::vector<std::string> outputs_;
   base::IntrusiveList<Supervised> expendable_;  // the first gives way first
-  Surplus surplus_, transferring_;
+  Surplus surplus_, unverified_, verified_;
   base::IntrusiveList<Supervised> anonymous_;  // the oldest request first
   base::IntrusiveList<Supervised> outgoing_;   // in the order in which their present slices began
   std::unique_ptr<env::Timer> room_;

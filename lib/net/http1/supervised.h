@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 
 #include <discovery/types.h>
 
@@ -17,6 +18,9 @@ class Supervised {
   virtual void time_out() = 0;
   /// The server is shutting down: it takes no more requests.
   virtual void end_if_idle() = 0;
+  /// Whether it moves a body for a caller with credentials, and whether the handler has accepted those.
+  enum class Transfer : std::uint8_t { kNone, kUnverified, kVerified };
+
   /// Ends it at once.
   virtual void cut() = 0;
   /// As cut(), to make room for others. Tells the client why, if that takes no waiting.
@@ -50,11 +54,11 @@ class Supervised {
   ServerGroup::Counted anonymous_;         ///< while a handler has its request, if that is anonymous
   Duration deadline_{};
   Duration slice_begun_{};
-  bool surplus_ = false;    ///< the connection is beyond the limit of its address
-  bool protected_ = false;  ///< see ServerState::protect()
-  bool transfers_ = false;  ///< see ServerState::expose()
-  bool has_share_ = false;  ///< its latest request has credentials, and was not refused
-  std::size_t held_ = 0;    ///< its share of ServerCounters::incoming_bytes
+  bool surplus_ = false;                  ///< the connection is beyond the limit of its address
+  bool protected_ = false;                ///< see ServerState::protect()
+  Transfer transfers_ = Transfer::kNone;  ///< see ServerState::expose()
+  bool has_share_ = false;                ///< its latest request has credentials, and was not refused
+  std::size_t held_ = 0;                  ///< its share of ServerCounters::incoming_bytes
 };
 
 }  // namespace discovery::http1

@@ -109,11 +109,11 @@ class HandlerConnection final : public http1::Supervised, private ServerSession:
     server_.wait_for(Wait::kLinger, wait_link_, deadline_);
   }
   void update_idle_timeout() {
-    if (exchanges_.empty()) saw_credentials_ = false;
+    if (exchanges_.empty()) best_transfer_ = Transfer::kNone;
     if (credentialed_ > 0 || end_listeners_.any()) {
       server_.protect(*this);
-    } else if (protected_ || (surplus_ && transfers_ != saw_credentials_)) {
-      server_.expose(*this, saw_credentials_);
+    } else if (protected_ || (surplus_ && transfers_ != best_transfer_)) {
+      server_.expose(*this, best_transfer_);
     }
     if (closing_) return;
     const bool idle = exchanges_.empty() && !end_listeners_.any();
@@ -123,7 +123,7 @@ class HandlerConnection final : public http1::Supervised, private ServerSession:
   http1::ServerState& server_;
   const env::Endpoint remote_;
   bool refused_ = false;
-  bool saw_credentials_ = false;  // since it was last idle; only kept while it is surplus
+  Transfer best_transfer_ = Transfer::kNone;  // since it was last idle; only kept while it is surplus
   bool closing_ = false;
   std::size_t allowance_used_ = 0;
   std::size_t credentialed_ = 0;  // exchanges
@@ -151,7 +151,7 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
     const std::string_view expect = request_->message.header("expect");
     if (!expect.empty() && !base::equal_ignoring_case(expect, "100-continue")) return reject(417);
     if (connection_->surplus_ && !server_->handler.is_anonymous(request_->message)) {
-      connection_->saw_credentials_ = true;
+      connection_->best_transfer_ = std::max(connection_->best_transfer_, Transfer::kUnverified);
       connection_->update_idle_timeout();
     }
     if (!request_->head.has_body) return;
@@ -397,6 +397,10 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
   void respond(http1::Response response) {
     wait_for(Wait::kWrite);
     if (http1::is_refusal(response.status)) has_share_ = false;
+    if (has_share_ && connection_->surplus_) {
+      connection_->best_transfer_ = Transfer::kVerified;
+      connection_->update_idle_timeout();
+    }
     const auto within_allowance = [&] {
       return connection_->allowance_used_ + response.body.size() <= kResponseAllowanceBytes;
     };

@@ -63,6 +63,7 @@ TEST_CASE_METHOD(FullAddress, "a surplus download outlasts them unless it is a r
   const auto client = open(download, false);
   REQUIRE(server->counters().outgoing_bytes > 0);
   flood("");
+  flood(upload);
   CHECK((server->counters().outgoing_bytes > 0) == (status == 200));
 }
 
