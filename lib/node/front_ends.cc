@@ -120,7 +120,11 @@ DescriptorBudget::Usage FrontEnds::descriptor_usage() {
     constexpr int kIntervalPerCost = 50;
     measure_at_ = now + (parts_.env.clock().monotonic() - now) * kIntervalPerCost;
   }
-  return {.held = held + logins, .available = file_limit_ - other_files_};
+  // Each new peer takes up to five, which a fraction of a low limit would not cover.
+  constexpr std::uint64_t kForNewPeers = 32;
+  const std::uint64_t left = file_limit_ - other_files_;
+  return {.held = held + logins,
+          .available = left - (parts_.server_port != nullptr ? std::min(kForNewPeers, left / 16) : 0)};
 }
 
 /// These sockets cannot give way, so they get only a part of the descriptors.

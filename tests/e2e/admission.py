@@ -545,7 +545,8 @@ def client_rate():
         expect("invented tokens", [read(f"invented-{number}") for number in range(20)][-1], 429)
         expect("tokens that it has seen", [read(known), read(new)], [200] * 2)
         expect("their limit", [read(known) for _ in range(20)][-1], 429)
-        call(CLIENT, "agent/check/fail/service:web", {})
+        time.sleep(1)  # the agent forgets the owner's token
+        expect("a health report", attempt(CLIENT, "PUT", f"/v1/agent/check/fail/service:web?token={owner}").status, 200)
         eventually("the agent's own sync", lambda: call(SERVER, "health/service/web?passing") == [])
 
 

@@ -41,13 +41,14 @@ bool RpcAccounting::may_overdraw(const Call& call, Duration now) {
   if (!use.acls_enabled) return false;
   const bool is_own = model::has_origin(call, model::CallOrigin::kSync) || (use.by_agent && !use.by_anybody);
   if (is_own && agent_overdraft_.allow(now)) return true;
-  if (use.by_anybody)
-    return model::has_origin(call, model::CallOrigin::kTokenLookup) && lookup_overdraft_.allow(now);
+  const bool is_lookup = model::has_origin(call, model::CallOrigin::kTokenLookup);
+  if (use.by_anybody) return is_lookup && lookup_overdraft_.allow(now);
   const auto is_in = [&](const Verdicts& verdicts) {
     const auto found = verdicts.find(token);
     return found != verdicts.end() && now < found->second;
   };
-  if (use.by_agent || is_in(accepted_)) return accepted_overdraft_.allow(now);
+  if (use.by_agent || is_in(accepted_))
+    return accepted_overdraft_.allow(now) || (is_lookup && lookup_overdraft_.allow(now));
   return !is_in(rejected_) && unverified_overdraft_.allow(now);
 }
 

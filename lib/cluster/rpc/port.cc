@@ -17,7 +17,7 @@ struct Port::Table {
   };
   std::map<std::string, Address> addresses;
   base::IntrusiveList<Counted> expendable;  ///< quiet for longest first
-  std::size_t count = 0, expendable_count = 0;
+  std::size_t count = 0, expendable_count = 0, unknown_peers = 0;
 };
 
 /// A connection that counts until it is destroyed or evicted.
@@ -41,6 +41,8 @@ class Port::Counted final : public env::Stream {
     pinned_ = true;
     protect();
   }
+  /// For Raft from an unknown address, as behind NAT: protects it once Raft has responded on it.
+  void pin_when_answered() { awaits_answer_ = true; }
   void protect() {
     if (link_.linked()) --table_->expendable_count;
     link_.unlink();
@@ -62,6 +64,11 @@ class Port::Counted final : public env::Stream {
     stream_->read_some(buffer, std::move(done));
   }
   void write(std::span<const std::string_view> pieces, WriteDone done) override {
+    constexpr std::size_t kMaxUnknownPeers = 32;
+    if (awaits_answer_ && link_.linked() && table_->unknown_peers < kMaxUnknownPeers) {
+      ++table_->unknown_peers;
+      pin();
+    }
     if (link_.linked()) expose();
     stream_->write(pieces, std::move(done));
   }
@@ -74,6 +81,7 @@ class Port::Counted final : public env::Stream {
     if (address_ == nullptr) return;
     protect();
     --table_->count;
+    if (awaits_answer_ && pinned_) --table_->unknown_peers;
     // A peer may reuse its port before the end of the earlier connection is noticed here.
     if (const auto at = address_->by_port.find(remote().port);
         at != address_->by_port.end() && at->second == this)
@@ -88,7 +96,7 @@ class Port::Counted final : public env::Stream {
   const std::list<Counted*>::iterator place_;
   base::ListLink<Counted> link_{this}, address_link_{this};
   std::vector<std::string> tokens_;
-  bool pinned_ = false;
+  bool pinned_ = false, awaits_answer_ = false;
 };
 
 struct Port::Waiting {
@@ -156,8 +164,10 @@ void Port::protect_if_server(const env::Endpoint& from, Protocol protocol) {
   constexpr std::size_t kUsualPerServer = 16;
   const std::size_t limit = limits_.max_per_address > 0 ? limits_.max_per_address : limits_.max_connections;
   const std::size_t most = protocol == Protocol::kRaft ? limit : std::min(limit / 2, kUsualPerServer);
-  if (count_at(from.address) > most || !is_server(from.address)) return;
-  if (Counted* const connection = find(from)) connection->pin();
+  Counted* const connection = find(from);
+  if (connection == nullptr || count_at(from.address) > most) return;
+  if (is_server(from.address)) return connection->pin();
+  if (protocol == Protocol::kRaft && count_at(from.address) <= limit / 2) connection->pin_when_answered();
 }
 
 /// Runs only while a limit is reached.

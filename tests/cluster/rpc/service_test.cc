@@ -565,6 +565,13 @@ TEST_CASE("A port without descriptors admits servers, and keeps their Raft conne
     simulation.run_for(100ms);
   };
   dial(stranger);
+  if (GENERATE(false, true)) {  // a server behind NAT
+    const std::string_view response[] = {"x"};
+    accepted.front()->write(response, [](const Status&) {});
+    simulation.run_for(100ms);
+    CHECK_FALSE(port.push_out());
+    return;
+  }
   port.set_budget([] { return false; });
   dial(stranger);
   dial(peer);
