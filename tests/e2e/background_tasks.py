@@ -341,11 +341,11 @@ def check_cached_tokens():
             server.write(record, body, method)
             status = agent.ask("PUT", f"agent/{path}?enable=true", token=secret).status
             expect(f"{path} at {agent.name} after a {method} of the token", status, 403)
+    client.write("agent/service/maintenance/web?enable=false")
     record, secret = cached_token()
     server.write(record, None, "DELETE")
     replaced = client.ask("PUT", "agent/service/register?replace-existing-checks", {"Name": "web"}, token=secret)
-    expect("a registration that would end maintenance", replaced.status, 403)
-    client.write("agent/service/maintenance/web?enable=false")
+    expect("a registration that replaces the checks", replaced.status, 403)
     _, secret = cached_token()
     server.process.kill()
     client.write("agent/maintenance?enable=true", token=secret)

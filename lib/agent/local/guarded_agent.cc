@@ -87,12 +87,25 @@ Async<Unit> as_verified_caller(const Callers& callers, const Call& call,
                          }));
 }
 
-/// A registration that would end maintenance mode needs a verified token, as any other way to end it.
-Consistency consistency_for(NodeAgent& agent, const model::ServiceSpec& spec) {
-  if (!spec.replace_existing_checks) return Consistency::kDefault;
+/// A registration that removes checks needs a verified token, as their deregistration does.
+bool may_remove_checks(NodeAgent& agent, const model::ServiceSpec& spec) {
   const std::string id = spec.service.id.empty() ? spec.service.name.str() : spec.service.id.str();
-  const Result<model::CheckPtr> check = now(agent.find_check("_service_maintenance:" + id));
-  return check.ok() && *check ? Consistency::kConsistent : Consistency::kDefault;
+  return spec.replace_existing_checks && now(agent.service(id, {}, {}, {})).ok();
+}
+
+/// Calls `next(spec)` if `permit(who, spec)` succeeds.
+template <class Permit, class Next>
+Async<Unit> as_registrant(const Callers& callers, const Call& call, NodeAgent& agent, model::ServiceSpec spec,
+                          Permit permit, Next next) {
+  if (may_remove_checks(agent, spec)) {
+    return as_verified_caller(
+        callers, call, [permit, spec](const Identity& who) { return permit(who, spec); },
+        [next, spec] { return next(spec); });
+  }
+  return as_caller<Unit>(callers, call, [permit, next, spec = std::move(spec)](const Identity& who) mutable {
+    const Status status = permit(who, spec);
+    return status.ok() ? next(std::move(spec)) : Async<Unit>(status);
+  });
 }
 
 }  // namespace
@@ -150,30 +163,23 @@ Status GuardedAgent::may_use_check(const Identity& who, Access wanted, const std
 Async<Unit> GuardedAgent::may_register_sidecar(model::ServiceSpec parent, Call call) {
   if (parent.service.id.empty()) parent.service.id = parent.service.name;
   if (!parent.sidecar->token.empty()) call.token = parent.sidecar->token;
-  return as_caller<Unit>(
-      callers_, call,
-      [this, sidecar = expand_sidecar(parent)](const Identity& who) -> Async<Unit> {
-        const Status status = may_register(who, sidecar);
-        return status.ok() ? Result<Unit>(Unit{}) : Result<Unit>(status);
-      },
-      consistency_for(agent_, expand_sidecar(parent)));
+  return as_registrant(callers_, call, agent_, expand_sidecar(parent),
+                       std::bind_front(&GuardedAgent::may_register, this),
+                       [](const model::ServiceSpec&) { return Async<Unit>(Unit{}); });
 }
 
 Async<Unit> GuardedAgent::register_service(model::ServiceSpec spec, Call call) {
   if (spec.token.empty()) spec.token = call.token;  // the catalog is told in the caller's name
-  const Consistency consistency = consistency_for(agent_, spec);
-  return as_caller<Unit>(
-      callers_, call,
-      [this, spec = std::move(spec), call](const Identity& who) mutable -> Async<Unit> {
-        if (Status status = may_register(who, spec); !status.ok()) return status;
-        if (!spec.sidecar) return agent_.register_service(std::move(spec), call);
-        Async<Unit> permitted = may_register_sidecar(spec, call);
-        return base::and_then_at_once<Unit>(std::move(permitted),
-                                            [this, spec = std::move(spec), call](Unit) mutable {
-                                              return agent_.register_service(std::move(spec), call);
-                                            });
-      },
-      consistency);
+  const auto add = [this, call](model::ServiceSpec permitted) {
+    if (!permitted.sidecar) return agent_.register_service(std::move(permitted), call);
+    Async<Unit> sidecar = may_register_sidecar(permitted, call);
+    return base::and_then_at_once<Unit>(std::move(sidecar),
+                                        [this, permitted = std::move(permitted), call](Unit) mutable {
+                                          return agent_.register_service(std::move(permitted), call);
+                                        });
+  };
+  return as_registrant(callers_, call, agent_, std::move(spec),
+                       std::bind_front(&GuardedAgent::may_register, this), add);
 }
 
 Async<Unit> GuardedAgent::deregister_service(std::string id, Call call) {
