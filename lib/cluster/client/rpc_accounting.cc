@@ -17,6 +17,7 @@ void RpcAccounting::set_limit(double rate, int burst) {
   accepted_overdraft_.reset(rate / 2, std::max(debt / 2, 1.0));
   agent_overdraft_.reset(rate / 8, std::max(debt / 4, 1.0));
   lookup_overdraft_.reset(rate / 16, 3);  // the anonymous, default and DNS tokens
+  accepted_lookup_overdraft_.reset(rate / 16, 3);
   unverified_overdraft_.reset(rate / 8, std::max(debt / 4, 1.0));
 }
 
@@ -48,7 +49,7 @@ bool RpcAccounting::may_overdraw(const Call& call, Duration now) {
     return found != verdicts.end() && now < found->second;
   };
   if (use.by_agent || is_in(accepted_))
-    return accepted_overdraft_.allow(now) || (is_lookup && lookup_overdraft_.allow(now));
+    return accepted_overdraft_.allow(now) || (is_lookup && accepted_lookup_overdraft_.allow(now));
   return !is_in(rejected_) && unverified_overdraft_.allow(now);
 }
 

@@ -49,7 +49,8 @@ class RpcAccounting {
   metrics::Series* const exceeded_ = registry_.declare(metrics::Kind::kCounter, "client.rpc.exceeded");
   bool limited_ = false;
   base::RateLimiter limiter_;
-  base::RateLimiter agent_overdraft_, lookup_overdraft_, accepted_overdraft_, unverified_overdraft_;
+  base::RateLimiter agent_overdraft_, lookup_overdraft_, accepted_lookup_overdraft_, accepted_overdraft_,
+      unverified_overdraft_;
   Verdicts accepted_, rejected_;  // apart, so that invented tokens displace no valid one
 };
 

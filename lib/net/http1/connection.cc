@@ -193,6 +193,7 @@ void Connection::on_client_end(bool broken) {
 void Connection::await_request() {
   phase_ = Phase::kHead;
   scanner_ = {};
+  if (surplus_ && !protected_) server_->expose(*this);
   if (!in_.empty()) return read_head();
   wait_for(end_listeners_.any() ? Wait::kNothing : Wait::kRequest);
   end_listeners_.any() ? server_->protect(*this) : server_->expose(*this);
@@ -436,6 +437,8 @@ void Connection::send(Response&& response) {
   if (response.body.size() > kSlice && !server_->has_room_to_send(response.body.view(), has_share_)) {
     response = text_response(503, kNoRoomToSend);
   }
+  // A small response proves nothing, since some routes ignore the token.
+  if (has_share_ && !protected_ && response.body.size() > kSlice) server_->expose(*this, Transfer::kVerified);
   begin_answer(response, false);
   write_out(with_body_ ? std::move(response.body) : Body(), {});
 }
@@ -557,6 +560,7 @@ void Connection::on_piece_written() {
 void Connection::finish() {
   if (!end_waiting()) return;
   if (writing_) {
+    if (has_share_ && !protected_) server_->expose(*this, Transfer::kVerified);  // streams check the token
     end_waits_ = true;
   } else {
     end_stream();

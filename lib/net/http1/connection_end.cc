@@ -20,7 +20,7 @@ bool Connection::end_waiting() {
   end_anonymous();
   if (server_ != nullptr) --server_->counters.waiting;
   if (stream_ && !end_listeners_.any())
-    server_->expose(*this, has_share_ ? Transfer::kVerified : Transfer::kNone);
+    server_->expose(*this, has_share_ ? Transfer::kUnverified : Transfer::kNone);
   if (stream_) return true;
   delete this;
   return false;

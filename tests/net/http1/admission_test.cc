@@ -64,6 +64,8 @@ TEST_CASE_METHOD(FullAddress, "a surplus download outlasts them unless it is a r
   REQUIRE(server->counters().outgoing_bytes > 0);
   flood("");
   flood(upload);
+  handler.answer = [](Request&, Responder responder) { std::move(responder).send(text_response(404, "")); };
+  flood(download + "GET");
   CHECK((server->counters().outgoing_bytes > 0) == (status == 200));
 }
 
