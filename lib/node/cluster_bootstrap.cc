@@ -89,8 +89,14 @@ void ClusterMember::ask_first(const std::vector<raft::Server>& servers, std::siz
     });
   }
   // A server that announces a cluster has not answered. Gossip will tell whether it is gone.
+  // Or gossip has since replaced a listed server with its successor, which is the one that answered.
   const bool in_doubt =
       std::ranges::any_of(server::known_servers(*this, parts_.config.datacenter), [&](const auto& known) {
+        const auto is_outdated = [&](const raft::Server& listed) {
+          return known.status == gossip::Member::Status::kAlive && listed.address == known.address &&
+                 listed.id != known.agent.id;
+        };
+        if (!seeks_cluster_ && std::ranges::any_of(servers, is_outdated)) return true;
         return !known.agent.cluster.empty() &&
                (known.status == gossip::Member::Status::kAlive ||
                 std::ranges::count(servers, known.agent.id, &raft::Server::id) > 0);

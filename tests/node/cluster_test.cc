@@ -193,6 +193,24 @@ TEST_CASE("a quick rebuild does not count on the previous servers", "[node][clus
   CHECK(fleet.get(0, "a") == "new");
 }
 
+TEST_CASE("a server that bootstrapped with other members gets the leader's", "[node][cluster]") {
+  Fleet fleet(GENERATE(1U, 2U));
+  const std::string id = fleet.agent(0).facts().node_id;
+  fleet.crash_before_election();
+  fleet.config_of(0).node_id = id;
+  for (std::size_t at = 0; at < 3; ++at) {
+    fleet.wipe(at);
+    fleet.restart(at);
+  }
+  REQUIRE(fleet.eventually([&] { return fleet.put(1, "a", "1").ok(); }));
+  fleet.crash(0);
+  fleet.config_of(0).data_dir = "/data";  // its first entry has the former IDs of the others
+  fleet.restart(0);
+  fleet.eventually([&] { return fleet.cluster_defect().empty(); });
+  CHECK(fleet.cluster_defect() == "");
+  CHECK(fleet.get(0, "a") == "1");
+}
+
 TEST_CASE("a leader that has stood still answers nothing from what it had", "[node][cluster]") {
   Fleet fleet(7);
   const std::size_t leader = fleet.await_leader();

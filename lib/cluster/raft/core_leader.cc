@@ -274,7 +274,9 @@ Result<Index> Core::change(Time now, const Change& change) {
   if (!is_settled()) return Status(Code::kFailedPrecondition, "another membership change is in progress");
   const Result<Configuration> next = changed(configuration(), change);
   if (!next.ok()) return next.status();
-  if (*next == configuration()) return log_.configuration_index();
+  // A move to the same address replicates the first configuration, which each founder has written by itself.
+  const bool replicates = change.kind == Change::Kind::kMove && log_.configuration_index() == 1;
+  if (*next == configuration() && !replicates) return log_.configuration_index();
   append(EntryType::kConfiguration, encode(*next));
   meet_members();
   output_.changed = true;
