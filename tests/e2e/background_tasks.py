@@ -342,12 +342,18 @@ def check_cached_tokens():
             status = agent.ask("PUT", f"agent/{path}?enable=true", token=secret).status
             expect(f"{path} at {agent.name} after a {method} of the token", status, 403)
     client.write("agent/service/maintenance/web?enable=false")
+    client.write("agent/check/register", {"Name": "failing", "ServiceID": "web", "TTL": "1h"})
     record, secret = cached_token()
     server.write(record, None, "DELETE")
     replaced = client.ask("PUT", "agent/service/register?replace-existing-checks", {"Name": "web"}, token=secret)
     expect("a registration that replaces the checks", replaced.status, 403)
     _, secret = cached_token()
     server.process.kill()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        late = pool.submit(client.ask, "PUT", "agent/service/register?replace-existing-checks", {"Name": "web"}, secret)
+        concurrent.futures.wait([late], 0.7)
+        client.write("agent/service/deregister/web", token=secret)
+    expect("a registration that waited does not undo a deregistration", client.ask("GET", "agent/services").value, {})
     client.write("agent/maintenance?enable=true", token=secret)
     expect("the cache decides in an outage", list(client.ask("GET", "agent/checks").value), ["_node_maintenance"])
 

@@ -88,19 +88,26 @@ Async<Unit> as_verified_caller(const Callers& callers, const Call& call,
 }
 
 /// A registration that removes checks needs a verified token, as their deregistration does.
-bool may_remove_checks(NodeAgent& agent, const model::ServiceSpec& spec) {
-  const std::string id = spec.service.id.empty() ? spec.service.name.str() : spec.service.id.str();
-  return spec.replace_existing_checks && now(agent.service(id, {}, {}, {})).ok();
+bool removes_checks(NodeAgent& agent, model::ServiceSpec spec, const std::string& id) {
+  spec.service.id = id;
+  std::vector<std::string> removed = agent.check_ids(id);
+  for (std::size_t at = 0; at < spec.checks.size(); ++at) std::erase(removed, check_id_of(spec, at));
+  return !removed.empty();
 }
 
 /// Calls `next(spec)` if `permit(who, spec)` succeeds.
 template <class Permit, class Next>
 Async<Unit> as_registrant(const Callers& callers, const Call& call, NodeAgent& agent, model::ServiceSpec spec,
                           Permit permit, Next next) {
-  if (may_remove_checks(agent, spec)) {
+  const std::string id = spec.service.id.empty() ? spec.service.name.str() : spec.service.id.str();
+  if (spec.replace_existing_checks && !id.empty() && removes_checks(agent, spec, id)) {
     return as_verified_caller(
         callers, call, [permit, spec](const Identity& who) { return permit(who, spec); },
-        [next, spec] { return next(spec); });
+        [next, spec, id, &agent]() -> Async<Unit> {
+          if (now(agent.service(id, {}, {}, {})).ok()) return next(spec);
+          return Status(Code::kUnavailable,
+                        "the service was deregistered while the token was being verified");
+        });
   }
   return as_caller<Unit>(callers, call, [permit, next, spec = std::move(spec)](const Identity& who) mutable {
     const Status status = permit(who, spec);

@@ -141,7 +141,8 @@ bool Api::is_anonymous(http1::Request& message) {
   std::string path;
   return acl::is_anonymous(request.own_token()) ||
          (!needs_only_backend(target.path) && append_unescaped(path, target.path, false) &&
-          (!path.starts_with("/v1/") || path.ends_with("/connect/ca/roots") || path == "/v1/acl/token/self"));
+          (!(path.starts_with("/v1/") || path.starts_with("/debug/")) ||
+           path.ends_with("/connect/ca/roots") || path == "/v1/acl/token/self"));
 }
 
 void Api::handle(http1::Request& message, http1::Responder responder) {

@@ -438,7 +438,8 @@ void Connection::send(Response&& response) {
     response = text_response(503, kNoRoomToSend);
   }
   // A small response proves nothing, since some routes ignore the token.
-  if (has_share_ && !protected_ && response.body.size() > kSlice) server_->expose(*this, Transfer::kVerified);
+  if (has_share_ && !protected_ && response.status == 200 && response.body.size() > kSlice)
+    server_->expose(*this, Transfer::kVerified);
   begin_answer(response, false);
   write_out(with_body_ ? std::move(response.body) : Body(), {});
 }

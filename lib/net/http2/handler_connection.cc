@@ -397,7 +397,8 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
   void respond(http1::Response response) {
     wait_for(Wait::kWrite);
     if (http1::is_refusal(response.status)) has_share_ = false;
-    if (has_share_ && connection_->surplus_ && response.body.size() > http1::kSlice) {
+    if (has_share_ && connection_->surplus_ && response.status == 200 &&
+        response.body.size() > http1::kSlice) {
       connection_->best_transfer_ = Transfer::kVerified;
       connection_->update_idle_timeout();
     }

@@ -350,8 +350,11 @@ void Membership::settle_servers() {
     return listed > 1 && server.agent.cluster == parts_.neighbours.cluster_id() &&
            (listed != cluster.servers.size() || !std::ranges::all_of(cluster.servers, is_listed));
   };
-  if (parts_.log.node().core().log().configuration_index() == 1 && std::ranges::any_of(known, disagrees))
+  if (parts_.log.node().core().log().configuration_index() == 1 && std::ranges::any_of(known, disagrees)) {
+    env_.log().write(Level::kWarn, "agent.server",
+                     "a server has bootstrapped with other members; replicating the leader's configuration");
     return change({raft::Change::Kind::kMove, self, cluster.find(self)->address});
+  }
   if (const auto step = pruned_server(known)) return change(*step);
   if (const auto step = promotion()) return change(*step);
   if (now - looked_at_servers_ < kServerInterval || !parts_.autopilot.config().cleanup_dead_servers) return;
