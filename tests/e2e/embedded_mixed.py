@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs programs that exit in a callback, the two cluster examples, and an embedded server in a cluster that `discoveryd secure` has set up.
+"""Runs programs that exit in a callback, the cluster examples, and an embedded server in a cluster from `discoveryd secure`.
 
     tests/e2e/embedded_mixed.py [CONSUL]      the absolute path of a Consul binary, to be one of the servers
 """

@@ -98,7 +98,7 @@ bool removes_checks(NodeAgent& agent, model::ServiceSpec spec, const std::string
 /// Calls `next(spec)` if `permit(who, spec)` succeeds.
 template <class Permit, class Next>
 Async<Unit> as_registrant(const Callers& callers, const Call& call, NodeAgent& agent, model::ServiceSpec spec,
-                          Permit permit, Next next) {
+                          const Permit& permit, const Next& next) {
   const std::string id = spec.service.id.empty() ? spec.service.name.str() : spec.service.id.str();
   if (spec.replace_existing_checks && !id.empty() && removes_checks(agent, spec, id)) {
     return as_verified_caller(
