@@ -30,7 +30,7 @@ endfunction()
 set(common_modules c_api dns_driver driver_stack file_driver recipes)
 set(optional_backends etcd kubernetes)
 
-# The objects of the client library with these backends. lib/remote_only replaces the others, and the module with RE2.
+# The objects of the client library with these backends. lib/sdk/remote_only replaces the others, and the module with RE2.
 function(discovery_client_objects result) # BACKENDS...
   set(absent ${optional_backends})
   list(REMOVE_ITEM absent ${ARGN})

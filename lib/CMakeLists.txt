@@ -23,16 +23,16 @@ discovery_module(agent/stack BACKEND DEPENDS base env metrics model)
 discovery_module(agent/health DEPENDS base dial env http1 model tls)
 discovery_module(agent/remote BACKEND DEPENDS base codec dial env http1 model tls)
 
-discovery_module(api BACKEND DEPENDS balance base dial env health http1 metrics model remote stack tls)
-discovery_module(recipes BACKEND DEPENDS api balance base env http1 model remote)
-discovery_module(resolver DEPENDS balance base env)
-discovery_module(c_api DEPENDS api balance base resolver)
+discovery_module(sdk/api BACKEND DEPENDS balance base dial env health http1 metrics model remote stack tls)
+discovery_module(sdk/recipes BACKEND DEPENDS api balance base env http1 model remote)
+discovery_module(sdk/resolver DEPENDS balance base env)
+discovery_module(sdk/c_api DEPENDS api balance base resolver)
 
 discovery_module(frontend/dns NAME dns_wire FILES domain_name wire DEPENDS base)
-discovery_module(backends/driver BACKEND DEPENDS api base codec env metrics model remote)
-discovery_module(backends/dns_driver BACKEND DEPENDS base dial dns_wire driver env)
-discovery_module(backends/file_driver BACKEND DEPENDS base driver env hcl)
-discovery_module(backends/driver_stack BACKEND DEPENDS api base codec driver env metrics model remote)
+discovery_module(sdk/backends/driver BACKEND DEPENDS api base codec env metrics model remote)
+discovery_module(sdk/backends/dns_driver BACKEND DEPENDS base dial dns_wire driver env)
+discovery_module(sdk/backends/file_driver BACKEND DEPENDS base driver env hcl)
+discovery_module(sdk/backends/driver_stack BACKEND DEPENDS api base codec driver env metrics model remote)
 
 target_compile_definitions(discovery_base PRIVATE DISCOVERY_VERSION="${PROJECT_VERSION}")
 
@@ -41,17 +41,17 @@ target_compile_definitions(discovery_base PRIVATE DISCOVERY_VERSION="${PROJECT_V
 discovery_module(net/http2 DEPENDS base env http1)
 discovery_module(net/grpc DEPENDS base env http2)
 discovery_module(agent/probes BACKEND DEPENDS base codec dial env filter grpc health http1 http2 model tls)
-discovery_module(backends/etcd BACKEND DEPENDS api base codec dial driver env filter grpc health http2 model probes tls)
+discovery_module(sdk/backends/etcd BACKEND DEPENDS api base codec dial driver env filter grpc health http2 model probes tls)
 
 discovery_module(agent/cloud NAME cloud_access FILES document endpoint entry exec_plugin kubeconfig lookup variables
                  DEPENDS base codec dial env http1 tls)
-discovery_module(backends/kubernetes BACKEND DEPENDS api balance base cloud_access codec dial driver env http1 model tls)
+discovery_module(sdk/backends/kubernetes BACKEND DEPENDS api balance base cloud_access codec dial driver env http1 model tls)
 
 # --- only in discovery::client -----------------------------------------------------------------------------------------
 
-discovery_module(remote_only NAME no_etcd BACKEND FILES no_etcd DEPENDS driver)
-discovery_module(remote_only NAME no_kubernetes BACKEND FILES no_kubernetes DEPENDS driver)
-discovery_module(remote_only BACKEND DEPENDS api base filter tls)
+discovery_module(sdk/remote_only NAME no_etcd BACKEND FILES no_etcd DEPENDS driver)
+discovery_module(sdk/remote_only NAME no_kubernetes BACKEND FILES no_kubernetes DEPENDS driver)
+discovery_module(sdk/remote_only BACKEND DEPENDS api base filter tls)
 
 if(NOT DISCOVERY_HAS_FULL_LIBRARY)
   return()
@@ -103,6 +103,6 @@ discovery_module(node BACKEND DEPENDS audit auth base ca client cloud codec conf
                  local logfile metrics model nettle peering probes proxycfg raft rpc rules server stack tls)
 
 # A separate object, so that only hosts that use the simulator link it.
-set_source_files_properties(embedded/simulation.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-discovery_module(embedded BACKEND DEPENDS api audit base cloud config dial env filter health local metrics model node probes proxy proxycfg
+set_source_files_properties(sdk/embedded/simulation.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+discovery_module(sdk/embedded BACKEND DEPENDS api audit base cloud config dial env filter health local metrics model node probes proxy proxycfg
                  raft remote rpc sim stack tls)

@@ -28,13 +28,7 @@ LAYERS = {"foundation": "base nettle deflate balance env sim codec metrics hcl f
           "agent": "stack health probes remote remote_mesh proxycfg diagnosis local cloud config".split(),
           "frontend": "http dns envoy xds dataplane proxy".split(),
           "node": ["node"],
-          "resolver": ["resolver"],
-          "api": ["api"],
-          "recipes": ["recipes"],
-          "c_api": ["c_api"],
-          "backends": "driver dns_driver file_driver etcd kubernetes driver_stack".split(),
-          "embedded": ["embedded"],
-          "remote_only": ["remote_only"]}
+          "sdk": "resolver api recipes c_api driver dns_driver file_driver etcd kubernetes driver_stack embedded remote_only".split()}
 # "public" is include/discovery.
 ROOMS = ["public", *(module for modules in LAYERS.values() for module in modules), "daemon"]
 # The front ends ask through the model's interfaces and know nothing of what answers.
@@ -72,7 +66,7 @@ COMMENT_OR_STRING = re.compile(r'//[^\n]*|/\*.*?\*/|"(?:\\.|[^"\\\n])*"', re.S)
 
 def room_of(path):
     """The room of a file, named by its path from the root; None for what stands outside the table."""
-    parts = path.split("/")
+    parts = path.replace("lib/sdk/backends/", "lib/sdk/").split("/")
     if path.startswith("include/discovery/"):
         return "public"
     if parts[0] == "lib" and len(parts) > 2:
@@ -178,13 +172,13 @@ def check_declared(path, text, declarations):
     if not path.startswith("lib/"):
         return
     module = room_of(path)
-    declared = re.findall(r"^ *discovery_module\((?:\w+/)?%s\b([^)]*)\)" % module, declarations, re.M)
+    declared = re.findall(r"^ *discovery_module\((?:\w+/)*%s\b([^)]*)\)" % module, declarations, re.M)
     if not declared:
         yield 1, "lib/CMakeLists.txt does not declare the module %s" % module
         return
     allowed = [module, *(name for each in declared for name in each.partition("DEPENDS")[2].split())]
     # A module with a NAME is a part of its folder.
-    allowed += [folder for folder, name in re.findall(r"discovery_module\((?:\w+/)?(\w+) NAME (\w+)", declarations) if name in allowed]
+    allowed += [folder for folder, name in re.findall(r"discovery_module\((?:\w+/)*(\w+) NAME (\w+)", declarations) if name in allowed]
     for number, line in enumerate(text.splitlines(), 1):
         found = INCLUDE.match(line)
         if found and found.group(2) and room_of(found.group(2)) not in allowed:

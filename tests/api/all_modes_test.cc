@@ -9,7 +9,7 @@
 #include <discovery/agent.h>
 #include <discovery/lock.h>
 
-#include "lib/embedded/agent_config.h"
+#include "lib/sdk/embedded/agent_config.h"
 #include "tests/api/secure_cluster.h"
 #include "tests/support/temporary_directory.h"
 

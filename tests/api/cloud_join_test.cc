@@ -2,8 +2,8 @@
 
 #include <discovery/testing/simulation.h>
 
-#include "lib/embedded/agent_config.h"
 #include "lib/foundation/sim/sim_env.h"
+#include "lib/sdk/embedded/agent_config.h"
 
 namespace discovery::api {
 namespace {

@@ -6,11 +6,11 @@
 
 #include <discovery/registry.h>
 
-#include "lib/api/handle_access.h"
-#include "lib/api/open_session.h"
-#include "lib/api/running_agent.h"
-#include "lib/embedded/local_stack.h"
 #include "lib/model/acl/acl.h"
+#include "lib/sdk/api/handle_access.h"
+#include "lib/sdk/api/open_session.h"
+#include "lib/sdk/api/running_agent.h"
+#include "lib/sdk/embedded/local_stack.h"
 #include "tests/node/fleet.h"
 
 namespace discovery::api {

@@ -9,10 +9,10 @@
 
 #include <discovery/health_checker.h>
 
-#include "lib/api/service_conversion.h"
-#include "lib/embedded/check_runner.h"
 #include "lib/foundation/env/asio_env.h"
 #include "lib/foundation/sim/sim_env.h"
+#include "lib/sdk/api/service_conversion.h"
+#include "lib/sdk/embedded/check_runner.h"
 
 using namespace discovery;
 using namespace std::chrono_literals;

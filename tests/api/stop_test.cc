@@ -22,7 +22,7 @@
 #include <discovery/lock.h>
 #include <discovery/resolver.h>
 
-#include "lib/api/running_agent.h"
+#include "lib/sdk/api/running_agent.h"
 
 namespace discovery {
 namespace {

@@ -1,4 +1,4 @@
-#include "lib/backends/etcd/commit_plan.h"
+#include "lib/sdk/backends/etcd/commit_plan.h"
 
 #include <map>
 #include <random>

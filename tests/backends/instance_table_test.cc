@@ -1,4 +1,4 @@
-#include "lib/backends/driver/instance_table.h"
+#include "lib/sdk/backends/driver/instance_table.h"
 
 #include <map>
 #include <random>

@@ -1,4 +1,4 @@
-#include "lib/backends/kubernetes/lease_record.h"
+#include "lib/sdk/backends/kubernetes/lease_record.h"
 
 #include <catch2/catch.hpp>
 

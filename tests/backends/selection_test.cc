@@ -4,7 +4,7 @@
 
 #include <discovery/testing/simulation.h>
 
-#include "lib/backends/driver/backend_url.h"
+#include "lib/sdk/backends/driver/backend_url.h"
 
 namespace discovery::backends {
 namespace {

@@ -7,12 +7,12 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/backends/dns_driver/dns_answers.h"
-#include "lib/backends/driver_stack/saved_views.h"
-#include "lib/backends/etcd/service_records.h"
-#include "lib/backends/file_driver/definitions.h"
-#include "lib/backends/kubernetes/endpoint_slices.h"
-#include "lib/backends/kubernetes/lease_record.h"
+#include "lib/sdk/backends/dns_driver/dns_answers.h"
+#include "lib/sdk/backends/driver_stack/saved_views.h"
+#include "lib/sdk/backends/etcd/service_records.h"
+#include "lib/sdk/backends/file_driver/definitions.h"
+#include "lib/sdk/backends/kubernetes/endpoint_slices.h"
+#include "lib/sdk/backends/kubernetes/lease_record.h"
 
 namespace {
 

@@ -9,8 +9,8 @@
 #include <string_view>
 #include <vector>
 
-#include "lib/c_api/boundary.h"
-#include "lib/c_api/options.h"
+#include "lib/sdk/c_api/boundary.h"
+#include "lib/sdk/c_api/options.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   namespace c_api = discovery::c_api;

@@ -12,11 +12,11 @@
 #include <catch2/catch.hpp>
 
 #include "lib/agent/local/event_codec.h"
-#include "lib/api/remote_stack.h"
 #include "lib/cluster/gossip/consul_pool.h"
 #include "lib/cluster/gossip/pool.h"
 #include "lib/foundation/sim/sim_env.h"
 #include "lib/node/agent_stack.h"
+#include "lib/sdk/api/remote_stack.h"
 
 namespace discovery::node {
 namespace {

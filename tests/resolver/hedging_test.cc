@@ -10,7 +10,7 @@
 #include <discovery/resolver.h>
 #include <discovery/testing/simulation.h>
 
-#include "lib/resolver/timer_threads.h"
+#include "lib/sdk/resolver/timer_threads.h"
 #include "tests/foundation/balance/fleet.h"
 
 namespace discovery {

@@ -35,7 +35,7 @@ struct ObservedService {
   std::map<std::string, std::string> checks{};  ///< their statuses, by ID
 };
 
-/// The ID of the lease check, as lib/api registers it.
+/// The ID of the lease check, as lib/sdk/api registers it.
 inline std::string lease_of(const std::string& service) { return "lease:" + service; }
 
 /// The ID under which the agent registers the service.

@@ -2,7 +2,7 @@
 
 /// \file
 /// SHA-2 digests (FIPS 180-4). The full library implements them with Nettle (lib/foundation/nettle), so that
-/// OpenSSL is loaded only for TLS. The client library implements SHA-256 with OpenSSL (lib/remote_only).
+/// OpenSSL is loaded only for TLS. The client library implements SHA-256 with OpenSSL (lib/sdk/remote_only).
 
 #include <memory>
 #include <string>

@@ -1,0 +1,56 @@
+#pragma once
+
+/// \file
+/// Queries and their results, between the public types and the model's.
+
+#include <memory>
+#include <utility>
+
+#include "lib/sdk/api/agent_core.h"
+
+namespace discovery::api {
+
+/// A public read as the model has it.
+inline model::Read to_model(Read read) {
+  model::Read result;
+  result.consistency = read.consistency;
+  result.filter = std::move(read.filter);
+  result.call = std::move(read.call);
+  return result;
+}
+
+/// The metadata of a result, as the host sees it.
+inline Meta meta_of(const model::Answer& answer) {
+  Meta meta = answer.meta;
+  meta.filtered_by_acls = meta.filtered_by_acls || answer.shared->filtered();
+  return meta;
+}
+
+/// Sends a query to the backend, with saved views as a fallback where `read` accepts that. Threads: the
+/// loop's.
+void start_read(AgentCore& core, model::Query query, model::Read read, Async<model::Answer>::Callback done);
+
+/// Runs a query once. `convert` turns the model::Answer into a Result<T>, on the loop. Threads: any.
+template <class T, class Convert>
+Async<T> read_once(AgentCore& core, model::Query query, model::Read read, Convert convert) {
+  const Call call = read.call;
+  auto work = [&core, query = std::make_unique<model::Query>(std::move(query)), read = std::move(read),
+               convert](const AgentCore::Parts&, Completion<T> done) mutable {
+    read.call.stop = done.stop_token();
+    start_read(core, std::move(*query), std::move(read),
+               [convert, done = std::move(done)](const Result<model::Answer>& answer) mutable {
+                 answer.ok() ? done(convert(*answer)) : done(answer.status());
+               });
+  };
+  return core.ask<T>(call, CallKind::kRead, std::move(work));
+}
+
+/// The same as a view. `convert` turns the model::Value into a shared_ptr<const T>.
+template <class T, class Convert>
+Async<View<T>> read_view(AgentCore& core, model::Query query, model::Read read, Convert convert) {
+  return read_once<View<T>>(core, std::move(query), std::move(read), [convert](const model::Answer& answer) {
+    return View<T>{meta_of(answer), convert(answer.value())};
+  });
+}
+
+}  // namespace discovery::api

@@ -1,0 +1,99 @@
+// The key/value store.
+
+#include <optional>
+#include <string>
+#include <utility>
+
+#include <discovery/kv_store.h>
+
+#include "lib/sdk/c_api/agent.h"
+#include "lib/sdk/c_api/options.h"
+#include "lib/sdk/c_api/view.h"
+
+namespace discovery::c_api {
+namespace {
+
+bool read_cas(const Option& option, std::optional<Index>& if_modified) {
+  return option.name == "cas" && option.read_number("cas", if_modified.emplace());
+}
+
+}  // namespace
+
+}  // namespace discovery::c_api
+
+// Inside a namespace, the C functions would lose the visibility that c.h gives them.
+// NOLINTNEXTLINE(google-build-using-namespace,google-global-names-in-headers)
+using namespace discovery::c_api;
+
+discovery_code discovery_kv_get(discovery_agent* agent, const char* key, const char* const* options,
+                                const discovery_call* call, discovery_view** out) {
+  return create(out, [&] {
+    const discovery::Read read = with_options(discovery::Read{.call = begin_call(call)}, options);
+    return new discovery_view(to_view(await(agent_of(agent).kv().get(required(key, "key"), read))));
+  });
+}
+
+discovery_code discovery_kv_list(discovery_agent* agent, const char* prefix, const char* const* options,
+                                 const discovery_call* call, discovery_view** out) {
+  return create(out, [&] {
+    const discovery::Read read = with_options(discovery::Read{.call = begin_call(call)}, options);
+    return new discovery_view(to_view(await(agent_of(agent).kv().list(required(prefix, "prefix"), read))));
+  });
+}
+
+discovery_code discovery_kv_keys(discovery_agent* agent, const char* prefix, const char* const* options,
+                                 const discovery_call* call, discovery_view** out) {
+  return create(out, [&] {
+    discovery::Read read{.call = begin_call(call)};
+    std::string separator;
+    read_options(options, [&](const Option& option) {
+      return option.read(read) || option.read("separator", separator);
+    });
+    return new discovery_view(
+        to_view(await(agent_of(agent).kv().keys(required(prefix, "prefix"), separator, read))));
+  });
+}
+
+discovery_code discovery_kv_put(discovery_agent* agent, const char* key, const void* value, size_t size,
+                                const char* const* options, const discovery_call* call) {
+  return guarded([&] {
+    discovery::Call limits = begin_call(call);
+    discovery::Put put;
+    put.key = required(key, "key");
+    put.value = bytes(value, size, "value");
+    read_options(options, [&](const Option& option) {
+      return option.read(limits) || option.read_number("flags", put.flags) ||
+             read_cas(option, put.if_modified);
+    });
+    await(agent_of(agent).kv().put(std::move(put), limits));
+  });
+}
+
+discovery_code discovery_kv_delete(discovery_agent* agent, const char* key, const char* const* options,
+                                   const discovery_call* call) {
+  return guarded([&] {
+    discovery::Call limits = begin_call(call);
+    discovery::Erase erase{.key = required(key, "key")};
+    read_options(options, [&](const Option& option) {
+      return option.read(limits) || option.read("recurse", erase.prefix) ||
+             read_cas(option, erase.if_modified);
+    });
+    await(agent_of(agent).kv().erase(std::move(erase), limits));
+  });
+}
+
+discovery_code discovery_kv_watch(discovery_agent* agent, const char* key, const char* const* options,
+                                  discovery_watch** out) {
+  return create(out, [&] {
+    return new_watch(
+        agent_of(agent).kv().watch_key(required(key, "key"), with_options(discovery::Read{}, options)));
+  });
+}
+
+discovery_code discovery_kv_watch_prefix(discovery_agent* agent, const char* prefix,
+                                         const char* const* options, discovery_watch** out) {
+  return create(out, [&] {
+    return new_watch(
+        agent_of(agent).kv().watch(required(prefix, "prefix"), with_options(discovery::Read{}, options)));
+  });
+}

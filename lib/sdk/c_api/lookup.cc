@@ -1,0 +1,122 @@
+// Finding, watching and picking the instances of a service.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include <discovery/balance.h>
+#include <discovery/resolver.h>
+
+#include "lib/sdk/c_api/agent.h"
+#include "lib/sdk/c_api/options.h"
+#include "lib/sdk/c_api/view.h"
+
+// NOLINTBEGIN(readability-identifier-naming): C types
+struct discovery_resolver {
+  discovery::Watch<discovery::Instances>::Source source;
+  discovery::Resolver resolver;
+};
+
+struct discovery_pick {
+  discovery::Resolver::Lease lease;
+  discovery::c_api::InstanceRecord record{*lease};
+  bool reported = false;
+};
+// NOLINTEND(readability-identifier-naming)
+
+namespace discovery::c_api {
+namespace {
+
+BalancerPtr make_policy(const Option& policy) {
+  switch (policy.choice({"least_loaded", "round_robin", "random_choice", "smooth_weighted", "weighted_random",
+                         "consistent_hash"})) {
+    case 0:
+      return least_loaded();
+    case 1:
+      return round_robin();
+    case 2:
+      return random_choice();
+    case 3:
+      return smooth_weighted();
+    case 4:
+      return weighted_random();
+    default:
+      return consistent_hash();
+  }
+}
+
+}  // namespace
+
+}  // namespace discovery::c_api
+
+// Inside a namespace, the C functions would lose the visibility that c.h gives them.
+// NOLINTNEXTLINE(google-build-using-namespace,google-global-names-in-headers)
+using namespace discovery::c_api;
+
+discovery_code discovery_service_find(discovery_agent* agent, const char* name, const char* const* options,
+                                      const discovery_call* call, discovery_view** out) {
+  return create(out, [&] {
+    const discovery::Lookup lookup =
+        with_options(discovery::Lookup{.read = {.call = begin_call(call)}}, options);
+    return new discovery_view(
+        to_view(await(agent_of(agent).registry().find(required(name, "name"), lookup))));
+  });
+}
+
+discovery_code discovery_service_watch(discovery_agent* agent, const char* name, const char* const* options,
+                                       discovery_watch** out) {
+  return create(out, [&] {
+    const discovery::Lookup lookup = with_options(discovery::Lookup{}, options);
+    return new_watch(agent_of(agent).registry().watch(required(name, "name"), lookup));
+  });
+}
+
+discovery_code discovery_resolver_new(discovery_agent* agent, const char* name, const char* const* options,
+                                      discovery_resolver** out) {
+  return create(out, [&] {
+    discovery::Lookup lookup;
+    std::string policy = "least_loaded";
+    bool eject = true;
+    read_options(options, [&](const Option& option) {
+      return option.read(lookup) || option.read("policy", policy) || option.read("eject_outliers", eject);
+    });
+    discovery::BalancerPtr balancer = make_policy({"policy", policy});
+    if (eject) balancer = discovery::eject_outliers(std::move(balancer));
+    discovery::Watch<discovery::Instances> watch =
+        agent_of(agent).registry().watch(required(name, "name"), lookup);
+    const discovery::Watch<discovery::Instances>::Source source = watch.source();
+    return new discovery_resolver{source, discovery::Resolver(std::move(watch), std::move(balancer))};
+  });
+}
+
+discovery_code discovery_resolver_pick(discovery_resolver* resolver, const void* key, size_t key_size,
+                                       const discovery_call* call, discovery_pick** out) {
+  return create(out, [&] {
+    const discovery::Routing routing{.hash = discovery::hash_of(bytes(key, key_size, "key"))};
+    std::optional<discovery::Resolver::Lease> lease = required(resolver, "resolver")->resolver.pick(routing);
+    if (!lease) {
+      const discovery::Call limits = begin_call(call);
+      await_read(resolver->source.first(), limits);
+      lease = resolver->resolver.pick(routing);
+    }
+    if (!lease) fail(discovery::Code::kUnavailable, "the service has no usable instance");
+    return new discovery_pick{*std::move(lease)};
+  });
+}
+
+void discovery_resolver_free(discovery_resolver* resolver) { delete resolver; }
+
+const discovery_instance* discovery_pick_instance(const discovery_pick* pick) {
+  return pick == nullptr ? nullptr : pick->record.get();
+}
+
+discovery_code discovery_pick_report(discovery_pick* pick, int32_t ok) {
+  return guarded([&] {
+    if (std::exchange(required(pick, "pick")->reported, true))
+      fail(discovery::Code::kFailedPrecondition, "the outcome of this pick was already reported");
+    pick->lease.done(ok != 0);
+  });
+}
+
+void discovery_pick_free(discovery_pick* pick) { delete pick; }

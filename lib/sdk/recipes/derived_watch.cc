@@ -1,0 +1,178 @@
+#include "lib/sdk/recipes/derived_watch.h"
+
+#include <chrono>
+
+#include "lib/sdk/api/watch_source.h"
+#include "lib/sdk/recipes/thrown.h"
+
+namespace discovery::recipes {
+namespace {
+
+constexpr Duration kDeriveRetry = std::chrono::milliseconds(100);
+constexpr std::uint64_t kWaitsForNode = 20;
+constexpr Duration kNodeInterval = std::chrono::seconds(1);
+
+std::shared_ptr<detail::Channel> make_channel(const api::AgentCore& core, const detail::ValueType& type) {
+  return std::make_shared<detail::Channel>(core.executor(), type.make_view({.live = false}, type.initial));
+}
+
+}  // namespace
+
+DerivedWatch::DerivedWatch(std::shared_ptr<api::AgentCore> core, Rule rule)
+    : core_(std::move(core)),
+      type_(std::move(rule.type)),
+      needs_node_(rule.needs_node),
+      must_be_whole_(std::move(rule.must_be_whole)),
+      channel_(make_channel(*core_, type_)),
+      derive_(std::move(rule.derive)) {}
+
+detail::AnyWatch DerivedWatch::refused(const api::AgentCore& core, const detail::ValueType& type,
+                                       Status error) {
+  auto channel = make_channel(core, type);
+  channel->close(std::move(error));
+  return {std::move(channel), nullptr};
+}
+
+detail::AnyWatch DerivedWatch::hand_out(std::shared_ptr<void> source) {
+  return {channel_,
+          std::shared_ptr<void>(this, [self = shared_from_this(), source = std::move(source)](void*) mutable {
+            source.reset();
+            self->cancel();
+          })};
+}
+
+void DerivedWatch::attach() {
+  // The completion reports kCancelled if the agent stops before the task has run.
+  const auto self = shared_from_this();
+  api::Completion<Unit> attached(nullptr, core_, [self](const Result<Unit>& result) {
+    if (!result.ok()) self->channel_->close(result.status());
+  });
+  const bool posted = core_->post([self, attached = std::move(attached)]() mutable {
+    self->workers_ = self->core_->parts().env->make_waiting_workers(1);
+    self->core_->add(*self);
+    if (self->needs_node_ && !self->core_->in_process()) self->follow_node();
+    attached(Unit{});
+  });
+  if (!posted) channel_->close(api::agent_stopped());  // in the child of a fork
+}
+
+void DerivedWatch::offer(Result<View<void>> input) {
+  (void)core_->post(
+      [self = shared_from_this(), input = std::move(input)]() mutable { self->take(std::move(input)); });
+}
+
+void DerivedWatch::cancel() {
+  if (core_->forked()) return;
+  {
+    const std::lock_guard lock(deriving_);
+    cancelled_ = true;
+  }
+  (void)core_->post([self = shared_from_this()] {
+    self->stopped_ = true;
+    self->advance();
+  });
+}
+
+void DerivedWatch::end() {
+  const auto self = shared_from_this();  // a pending computation may be the last owner
+  stopped_ = true;
+  workers_.reset();
+  Meta meta = shown_.value ? shown_.meta : Meta{.live = false};
+  if (std::exchange(meta.live, false)) meta.as_of = core_->parts().env->clock().wall();
+  channel_->close(api::agent_stopped(), type_.make_view(meta, shown_.value ? shown_.value : type_.initial));
+}
+
+void DerivedWatch::take(Result<View<void>> input) {
+  input_error_ = input.status();
+  if (input.ok()) input_ = *std::move(input);
+  advance();
+}
+
+void DerivedWatch::advance() {
+  if (busy_) return;
+  if (stopped_) {
+    core_->remove(*this);
+    return workers_.reset();
+  }
+  if (input_ && input_->meta.filtered_by_acls && !must_be_whole_.empty()) {
+    show(input_->meta, Status(Code::kPermissionDenied, "the token may not read all of " + must_be_whole_));
+    input_.reset();
+    last_input_.reset();
+  }
+  if (!input_) {
+    if (input_error_.ok()) return;
+    failing_ = true;
+    return channel_->fail(std::exchange(input_error_, {}));
+  }
+  if (needs_node_) node_ = core_->parts().local->self().node_name;
+  if (needs_node_ && node_.empty()) {
+    if (++waits_for_node_ == kWaitsForNode) {
+      failing_ = true;
+      channel_->fail({Code::kUnavailable,
+                      "the remote agent's node is not known: the agent is unreachable, or the token lacks "
+                      "agent:read; name the node in the options"});
+    }
+    return advance_later();
+  }
+  const auto self = shared_from_this();
+  const auto derived = std::make_shared<Result<detail::AnyValue>>(api::agent_stopped());
+  const Status started = workers_->run(
+      [self, derived, value = input_->value, node = node_] {
+        const std::lock_guard lock(self->deriving_);
+        if (self->cancelled_) return;
+        try {
+          *derived = self->derive_(value, node);
+        } catch (...) {
+          *derived = thrown_by("computing a view");
+        }
+      },
+      [self, derived, meta = input_->meta] {
+        self->busy_ = false;
+        if (!self->stopped_ && derived->status().code() != Code::kCancelled) self->show(meta, *derived);
+        self->advance();
+      });
+  if (!started.ok()) {
+    if (!std::exchange(failing_, true)) channel_->fail(started);
+    return advance_later();
+  }
+  busy_ = true;
+  last_input_ = std::exchange(input_, std::nullopt);
+}
+
+void DerivedWatch::follow_node() {
+  core_->post_after(kNodeInterval, [self = shared_from_this()] {
+    if (self->stopped_) return;
+    if (!self->input_ && self->last_input_ && self->node_ != self->core_->parts().local->self().node_name) {
+      self->input_ = self->last_input_;
+      self->advance();
+    }
+    self->follow_node();
+  });
+}
+
+void DerivedWatch::advance_later() {
+  busy_ = true;
+  core_->post_after(kDeriveRetry, [self = shared_from_this()] {
+    self->busy_ = false;
+    self->advance();
+  });
+}
+
+void DerivedWatch::show(const Meta& meta, const Result<detail::AnyValue>& derived) {
+  const bool was_failing = std::exchange(failing_, !derived.ok());
+  if (derived.ok()) {
+    const bool changed = *derived != shown_.value || meta.live != shown_.meta.live || was_failing;
+    shown_ = {meta, *derived};
+    if (changed) channel_->publish(type_.make_view(meta, *derived));
+    return;
+  }
+  if (shown_.value && meta.live != shown_.meta.live) {
+    shown_.meta.live = meta.live;
+    shown_.meta.as_of = meta.as_of;
+    channel_->publish(type_.make_view(shown_.meta, shown_.value));
+  }
+  core_->parts().env->log().write(Level::kWarn, "api", derived.status().message());
+  channel_->fail(derived.status());
+}
+
+}  // namespace discovery::recipes
