@@ -7,7 +7,7 @@
 #include "lib/frontend/dataplane/service.h"
 #include "lib/frontend/xds/schema.h"
 #include "lib/frontend/xds/service.h"
-#include "lib/node/grpc_parts.h"
+#include "lib/node/serving/grpc_parts.h"
 
 namespace discovery {
 namespace {

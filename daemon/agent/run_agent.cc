@@ -30,7 +30,7 @@
 #include "lib/foundation/env/loops.h"
 #include "lib/node/agent_stack.h"
 #include "lib/node/embedded_agent.h"
-#include "lib/node/enrolment.h"
+#include "lib/node/tls/enrolment.h"
 
 namespace discovery {
 namespace {

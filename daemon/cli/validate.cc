@@ -9,9 +9,9 @@
 #include "lib/agent/diagnosis/problem.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/model/config/envoy_checks.h"
-#include "lib/node/agent_tls.h"
-#include "lib/node/certificates.h"
 #include "lib/node/definitions.h"
+#include "lib/node/tls/agent_tls.h"
+#include "lib/node/tls/certificates.h"
 #include "lib/node/watch_plan.h"
 
 namespace discovery::cli {

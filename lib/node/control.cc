@@ -6,9 +6,9 @@
 #include "lib/foundation/base/and_then.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/node/agent_tokens.h"
-#include "lib/node/host_facts.h"
-#include "lib/node/runtime_config.h"
-#include "lib/node/server_metrics.h"
+#include "lib/node/telemetry/host_facts.h"
+#include "lib/node/telemetry/runtime_config.h"
+#include "lib/node/telemetry/server_metrics.h"
 
 namespace discovery::node {
 namespace {

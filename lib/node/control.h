@@ -15,8 +15,8 @@
 #include "lib/foundation/env/env.h"
 #include "lib/model/agent/agent_control.h"
 #include "lib/node/agent_host.h"
-#include "lib/node/cluster_member.h"
-#include "lib/node/pools.h"
+#include "lib/node/cluster/cluster_member.h"
+#include "lib/node/cluster/pools.h"
 
 namespace discovery::server {
 class Server;

@@ -10,7 +10,7 @@
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/foundation/env/background_task.h"
 #include "lib/net/dial/web_request.h"
-#include "lib/node/local_request.h"
+#include "lib/node/serving/local_request.h"
 
 namespace discovery::node {
 namespace {

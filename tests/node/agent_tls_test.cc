@@ -1,4 +1,4 @@
-#include "lib/node/agent_tls.h"
+#include "lib/node/tls/agent_tls.h"
 
 #include <chrono>
 #include <fstream>

@@ -1,4 +1,4 @@
-#include "lib/node/backups.h"
+#include "lib/node/backup/backups.h"
 
 #include <algorithm>
 #include <memory>

@@ -1,6 +1,6 @@
 // What strangers get who reach the servers' port.
 
-#include "lib/node/guarded_calls.h"
+#include "lib/node/cluster/guarded_calls.h"
 
 #include <optional>
 #include <string>

@@ -7,8 +7,8 @@
 
 #include "lib/foundation/base/invariant.h"
 #include "lib/foundation/metrics/registry.h"
+#include "lib/node/cluster/rejoin_guard.h"
 #include "lib/node/embedded_agent.h"
-#include "lib/node/rejoin_guard.h"
 #include "tests/node/fleet.h"
 
 namespace discovery::node {

@@ -1,6 +1,6 @@
 // What an agent tells of its configuration.
 
-#include "lib/node/runtime_config.h"
+#include "lib/node/telemetry/runtime_config.h"
 
 #include <string>
 

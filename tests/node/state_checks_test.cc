@@ -1,4 +1,4 @@
-#include "lib/node/state_checks.h"
+#include "lib/node/telemetry/state_checks.h"
 
 #include <catch2/catch.hpp>
 

@@ -22,7 +22,7 @@
 #include "lib/agent/config/production.h"
 #include "lib/audit/sink.h"
 #include "lib/foundation/env/posix_files.h"
-#include "lib/node/agent_tls.h"
+#include "lib/node/tls/agent_tls.h"
 
 namespace discovery::cli::secure {
 namespace {

@@ -12,7 +12,7 @@
 #include "lib/foundation/env/random.h"
 #include "lib/foundation/filter/linked_re2.h"
 #include "lib/model/catalog/validation.h"
-#include "lib/node/local_request.h"
+#include "lib/node/serving/local_request.h"
 #include "lib/node/settings.h"
 #include "lib/sdk/api/option_checks.h"
 #include "lib/sdk/embedded/agent_config.h"
