@@ -14,7 +14,7 @@
 #include <string>
 #include <vector>
 
-#include "tests/cluster/gossip/simulator.h"
+#include "tests/unit/cluster/gossip/simulator.h"
 
 namespace {
 

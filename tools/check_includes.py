@@ -246,7 +246,7 @@ SELF_TEST = [  # (path, text, number of offences)
     ("include/discovery/testing/simulation.h", "#include <discovery/env.h>\n", 0),
     ("examples/a.cc", '#include <discovery/agent.h>\n#include <httplib.h>\n#include "lib/foundation/base/a.h"\n', 1),
     ("examples/a.cc", "#include <asio/io_context.hpp>\n#include <absl/time/time.h>\n", 1),
-    ("tests/foundation/base/a_test.cc", '#include "lib/foundation/base/a.h"\n#include <asio.hpp>\n', 0),
+    ("tests/unit/foundation/base/a_test.cc", '#include "lib/foundation/base/a.h"\n#include <asio.hpp>\n', 0),
 ]
 
 

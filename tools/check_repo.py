@@ -140,7 +140,7 @@ SELF_TEST = [  # (path, text, number of offences)
     ("include/discovery/a.h", "#pragma once\n" + "\n" * 299, 1),
     ("include/discovery/a.h", "int x;\n", 1),
     ("lib/node/a.cc", "timer_->start(pause, retry);\nlog(Level::kWarn, cause);\n", 1),
-    ("tests/foundation/base/a_test.cc", 'TEST_CASE("a", "[!mayfail]") {}\nTEST_CASE("b", "[.]") {}\n', 2),
+    ("tests/unit/foundation/base/a_test.cc", 'TEST_CASE("a", "[!mayfail]") {}\nTEST_CASE("b", "[.]") {}\n', 2),
 ]
 
 

@@ -26,7 +26,7 @@
 #include "lib/foundation/sim/sim_env.h"
 #include "lib/frontend/http/api.h"
 #include "lib/node/settings.h"
-#include "tests/frontend/http/fakes.h"
+#include "tests/unit/frontend/http/fakes.h"
 
 namespace discovery::fuzz {
 

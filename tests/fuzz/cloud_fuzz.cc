@@ -8,7 +8,7 @@
 
 #include "lib/agent/cloud/aws_profile.h"
 #include "lib/agent/cloud/s3_client.h"
-#include "tests/agent/cloud/dialogue.h"
+#include "tests/unit/agent/cloud/dialogue.h"
 
 namespace discovery::cloud {
 namespace {

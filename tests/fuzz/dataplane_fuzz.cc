@@ -4,7 +4,7 @@
 #include <cstdlib>
 
 #include "lib/frontend/dataplane/methods.h"
-#include "tests/frontend/dataplane/simulated_server.h"
+#include "tests/unit/frontend/dataplane/simulated_server.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   namespace dataplane = discovery::dataplane;

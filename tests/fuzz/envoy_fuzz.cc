@@ -11,7 +11,7 @@
 #include "lib/model/config/entry_review.h"
 #include "lib/model/config/envoy_checks.h"
 #include "lib/model/config/envoy_format.h"
-#include "tests/frontend/envoy/fixtures.h"
+#include "tests/unit/frontend/envoy/fixtures.h"
 
 namespace discovery::test {
 namespace {

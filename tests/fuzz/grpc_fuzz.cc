@@ -6,9 +6,9 @@
 
 #include "lib/net/grpc/server.h"
 #include "lib/net/http2/handler_connection.h"
-#include "tests/net/grpc/echo.h"
-#include "tests/net/http1/server_world.h"
-#include "tests/net/http2/duplex_client.h"
+#include "tests/unit/net/grpc/echo.h"
+#include "tests/unit/net/http1/server_world.h"
+#include "tests/unit/net/http2/duplex_client.h"
 
 namespace {
 

@@ -9,7 +9,7 @@
 
 #include "lib/cluster/peering/token.h"
 #include "lib/net/grpc/framing.h"
-#include "tests/cluster/peering/catalog.h"
+#include "tests/unit/cluster/peering/catalog.h"
 
 namespace discovery::peering {
 namespace {

@@ -93,10 +93,10 @@ lib=$(libdir "$shared")
 expect $'changed from blue to red\nan outdated write was refused' python3 "$examples/configuration.py" "$lib/libdiscovery-client.so"
 echo "c_api: the Python example runs"
 
-sed -n 's/^ *PIN(\(discovery_[a-z_]*\),.*/\1/p' "$root/tests/c_api/abi_test.cc" | sort >pinned
+sed -n 's/^ *PIN(\(discovery_[a-z_]*\),.*/\1/p' "$root/tests/unit/sdk/c_api/abi_test.cc" | sort >pinned
 for library in libdiscovery-client.so libdiscovery.so; do
   nm -D --defined-only "$lib/$library" | awk '$2 == "T" && $3 ~ /^discovery_/ { print $3 }' | sort |
-    diff pinned - || fail "$library does not export the functions of tests/c_api/abi_test.cc"
+    diff pinned - || fail "$library does not export the functions of tests/unit/sdk/c_api/abi_test.cc"
 done
 echo "c_api: both shared libraries export $(wc -l <pinned) C functions"
 

@@ -6,7 +6,7 @@
 Terms must never overlap, and their fences must rise. After every few faults, the catalog and all views must come to show the
 live copies with their last reports, one copy must lead, and each shard must have one owner. The seed fixes the faults, but not
 their timing. Other servers than discoveryd come from the PATH; see tests/backend_contract/with_servers.
-tests/recipes/service_faults_test.cc does the same in the simulator.
+tests/unit/sdk/recipes/service_faults_test.cc does the same in the simulator.
 """
 
 import argparse

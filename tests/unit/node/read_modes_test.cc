@@ -1,0 +1,203 @@
+// What a server may answer in each consistency mode after a pause, a restart or a loss of quorum.
+
+#include <catch2/catch.hpp>
+
+#include "lib/cluster/raft/snapshot.h"
+#include "lib/model/acl/acl.h"
+#include "tests/unit/node/fleet.h"
+
+namespace discovery::node {
+namespace {
+
+struct ModesFleet : Fleet {
+  explicit ModesFleet(std::uint64_t seed = 1, Adjust adjust = {}) : Fleet(seed, 3, std::move(adjust)) {
+    leader = await_leader();
+    follower = (leader + 1) % 3;
+    world.run_for(5s);
+    REQUIRE(put(leader, "a", "old").ok());
+    world.run_for(1s);
+  }
+
+  /// Starts `operation` at the paused leader, so that it runs first when the leader resumes.
+  template <class T>
+  Result<T> at_resumption(const std::function<void()>& meanwhile,
+                          const std::function<Async<T>()>& operation) {
+    auto result = std::make_shared<std::optional<Result<T>>>();
+    world.pause(machine(leader), 4s);
+    machine(leader).post([&operation, result] {
+      operation().then([result](Result<T> value) { result->emplace(std::move(value)); });
+    });
+    world.run_for(2s);
+    meanwhile();
+    REQUIRE(machine(leader).paused());
+    REQUIRE(world.run_until([&] { return result->has_value(); }, 1min));
+    return **result;
+  }
+  bool has_text(const Result<model::SavedState>& saved, std::string_view text) {
+    REQUIRE(saved.ok());
+    return raft::read_archive(saved->archive)->state.find(text) != std::string::npos;
+  }
+
+  std::size_t leader = 0, follower = 0;
+};
+
+TEST_CASE_METHOD(ModesFleet, "A deposed leader's backup has its successor's writes", "[node][read-modes]") {
+  const auto saved =
+      at_resumption<model::SavedState>([&] { REQUIRE(put(follower, "marker", "1").ok()); },
+                                       [&] { return agent(leader).control().save_state({}, false); });
+  CHECK(has_text(saved, "marker"));
+}
+
+TEST_CASE_METHOD(ModesFleet, "A deposed leader renews no session that its successor ended",
+                 "[node][read-modes]") {
+  model::SessionCommand command;
+  command.session.node = machine(follower).name();
+  command.session.ttl = "30s";
+  command.session.id = wait_for(backend(leader).apply(command, {}))->id;
+  command.verb = model::SessionVerb::kDestroy;
+  const auto renewed = at_resumption<model::SessionPtr>(
+      [&] { REQUIRE(wait_for(backend(follower).apply(command, {})).ok()); },
+      [&] { return backend(leader).renew_session(command.session.id.str(), {}); });
+  CHECK(renewed.status().code() == Code::kNotFound);
+}
+
+TEST_CASE("A deposed leader accepts a token that its successor created", "[node][read-modes]") {
+  const Call root{.token = "11111111-1111-1111-1111-111111111111"};
+  ModesFleet fleet(1, [&](agent::Config& config) {
+    config.acl.enabled = true;
+    config.acl.tokens.initial_management = root.token;
+  });
+  model::AclToken token;
+  token.secret = "22222222-2222-2222-2222-222222222222";
+  const auto change = std::make_shared<model::AclChange>();
+  change->kind = model::AclKind::kToken;
+  change->creates = true;
+  change->records = {std::make_shared<const model::AclToken>(token)};
+  model::Read read;
+  read.call.token = token.secret;
+  const auto answer = fleet.at_resumption<model::Answer>(
+      [&] {
+        REQUIRE(fleet.wait_for(fleet.backend(fleet.follower).apply(model::AclCommand{change}, root)).ok());
+      },
+      [&] { return fleet.backend(fleet.leader).query(model::GetKey{"a"}, read); });
+  CHECK(answer.status().message().empty());
+}
+
+TEST_CASE_METHOD(ModesFleet, "A conditional rollback sees a write that is not yet committed",
+                 "[node][read-modes]") {
+  REQUIRE(wait_for(backend(leader).apply(model::HistoryCommand{.policy = {"p/"}}, {})).ok());
+  const Index to = put(leader, "p/a", "1")->index, seen = put(leader, "p/a", "2")->index;
+  const std::string key = GENERATE("p/b", "elsewhere");
+  world.set_link({.min_delay = 20ms, .max_delay = 20ms});
+  const auto rolled = begin(backend(leader).apply(model::RollbackCommand{{"p/", true, to, seen}}, {}));
+  world.run_for(30ms);
+  REQUIRE(put(leader, key, "x").ok());
+  REQUIRE(world.run_until([&] { return rolled->has_value(); }, 5s));
+  CHECK(rolled->value().status().code() == (key == "p/b" ? Code::kConflict : Code::kOk));
+  CHECK(put(leader, "later", "x").ok());
+}
+
+TEST_CASE_METHOD(ModesFleet, "A leader that cannot commit an inherited restore says so",
+                 "[node][read-modes]") {
+  const std::string archive = wait_for(agent(leader).control().save_state({}, false))->archive;
+  crash((leader + 2) % 3);
+  machine(follower).sim_files().set_faults({.fail_write = 1, .only = ".staged"});
+  begin(agent(leader).control().restore_state({archive}, {}));
+  world.run_for(1s);
+  crash(leader);
+  restart(leader);
+  world.run_for(5s);
+  for (const std::size_t at : {leader, follower}) {
+    const Duration asked = world.now();
+    CHECK_THAT(get(at, "a"), Catch::Contains("a restored snapshot is staged"));
+    CHECK(world.now() - asked < 15s);
+  }
+  CHECK(machine(leader).files().read("/data/raft/term", 4096)->find("staging") != std::string::npos);
+  machine(follower).sim_files().set_faults({});
+  CHECK(eventually([&] { return get(follower, "a") == "old"; }));
+  world.run_for(1s);
+  CHECK(machine(leader).files().read("/data/raft/term", 4096)->find("staging") == std::string::npos);
+}
+
+TEST_CASE_METHOD(ModesFleet, "A server that cannot take part is not ready, and names the cause",
+                 "[node][read-modes]") {
+  const auto cause = [&] { return get(follower, "a") + "; " + agent(follower).readiness().message(); };
+  SECTION("a full disk") {
+    machine(follower).sim_files().set_faults({.capacity = 0});
+    REQUIRE(put(leader, "large", std::string(400'000, 'x')).ok());
+    REQUIRE(put(leader, "larger", std::string(500'000, 'x')).ok());
+    CHECK_THAT(cause(), Catch::Contains("disk is full"));
+  }
+  SECTION("an empty disk without a leader") {
+    crash(leader);
+    crash(follower);
+    wipe(follower);
+    restart(follower);
+    world.run_for(20s);
+    CHECK_THAT(cause(), Catch::Contains("started with an empty disk"));
+  }
+}
+
+TEST_CASE("A lease does not outlast the promise of followers with shorter timeouts", "[node][read-modes]") {
+  ModesFleet fleet(1,
+                   [](agent::Config& config) { config.raft_multiplier = config.node_name == "s1" ? 10 : 1; });
+  if (fleet.leader != 0)
+    REQUIRE(
+        fleet
+            .wait_for(
+                fleet.agent(fleet.leader).control().transfer_leadership(fleet.agent(0).facts().node_id, {}))
+            .ok());
+  fleet.world.run_for(2s);
+  REQUIRE(fleet.await_leader() == 0);
+  fleet.isolate(0);
+  fleet.world.run_for(2s);
+  REQUIRE(fleet.put(1, "a", "new").ok());
+  REQUIRE(fleet.leader_of(0) == 0);
+  CHECK(fleet.get(0, "a") != "old");
+}
+
+TEST_CASE_METHOD(ModesFleet, "A restarted server without a leader refuses stale reads and backups at once",
+                 "[node][read-modes]") {
+  for (std::size_t at = 0; at < 3; ++at) crash(at);
+  restart(follower);
+  const Duration started = world.now();
+  CHECK_FALSE(wait_for(agent(follower).control().save_state({}, true)).ok());
+  CHECK_THAT(get(follower, "a", Consistency::kStale), Catch::Contains("No cluster leader"));
+  CHECK(world.now() - started < 3s);
+  const Duration asked = world.now();
+  CHECK_THAT(get(follower, "a", Consistency::kStale), Catch::Contains("has not caught up"));
+  CHECK_THAT(wait_for(agent(follower).control().save_state({}, true)).status().message(),
+             Catch::Contains("has not caught up"));
+  CHECK(world.now() - asked < 10ms);
+  restart(leader);
+  (void)await_leader();
+  world.run_for(100ms);
+  CHECK(has_text(wait_for(agent(follower).control().save_state({}, true)), "old"));
+}
+
+TEST_CASE_METHOD(ModesFleet, "Writes wait for a restore, and learn why if it takes too long",
+                 "[node][read-modes]") {
+  const std::string archive = wait_for(agent(leader).control().save_state({}, false))->archive;
+  REQUIRE(put(leader, "a", "new").ok());
+  const auto fail_staging = [&](double chance) {
+    for (const std::size_t at : {follower, (leader + 2) % 3})
+      machine(at).sim_files().set_faults({.fail_write = chance, .only = ".staged"});
+  };
+  fail_staging(1);
+  const auto restored = begin(agent(leader).control().restore_state({archive}, {}));
+  world.run_for(1s);
+  for (const std::size_t at : {leader, follower}) {
+    CHECK(get(at, "a") == "new");
+    const Status refused = put(at, "b", "refused").status();
+    CHECK(refused.code() == Code::kUnavailable);
+    CHECK_THAT(refused.message(), Catch::Contains("a snapshot is being restored"));
+  }
+  fail_staging(0);
+  CHECK(put(follower, "b", "held").ok());
+  CHECK(restored->value().ok());
+  CHECK(get(follower, "a") == "old");
+  CHECK(get(follower, "b") == "held");
+}
+
+}  // namespace
+}  // namespace discovery::node
