@@ -50,7 +50,7 @@ include(DiscoveryDependencies) # third parties
 
 # --- the libraries ---------------------------------------------------------------------------------------------------
 
-# Before 1.0 each minor version has an ABI of its own (docs/versioning.md).
+# Before 1.0 each minor version has an ABI of its own (docs/reference/versioning.md).
 set(discovery_abi "${PROJECT_VERSION_MAJOR}")
 if(PROJECT_VERSION_MAJOR EQUAL 0)
   set(discovery_abi "0.${PROJECT_VERSION_MINOR}")

@@ -7,7 +7,7 @@ majority, and reads that a majority confirms.
 Needs the Debian package etcd-server. Ours are asked from within the process that leads, as hosts of the library do; etcd at
 its leader over HTTP, by bench/side_by_side's load generator: changes by its interface of version 2, which is its fastest,
 reads by that of version 3, whose reads write nothing. So etcd's figures have a connection and HTTP in them, which ours have
-not: docs/performance.md says what that costs.
+not: docs/reference/performance.md says what that costs.
 """
 
 import argparse

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures the tables of docs/performance.md, writes them into it, and draws its plot. Needs root and an otherwise idle machine.
+"""Measures the tables of docs/reference/performance.md, writes them into it, and draws its plot. Needs root and an otherwise idle machine.
 
     bench/report.py [SECTION...]      default: all sections, which takes about 20 minutes after the build
 
@@ -18,7 +18,7 @@ import subprocess
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
-PAGE, PLOT = ROOT / "docs/performance.md", ROOT / "docs/images/performance.svg"
+PAGE, PLOT = ROOT / "docs/reference/performance.md", ROOT / "docs/images/performance.svg"
 DAEMON = "build/release/discoveryd"
 WITH_ETCD = ("tests/backend_contract/with_servers", "etcd")
 PROGRAMS = ("consul", "go", "nsd", "wrk", "perf", "gnuplot")

@@ -1,4 +1,4 @@
-# Third parties, all from Debian 12 (docs/dependencies.md says what each is for). They are private to the library: no public
+# Third parties, all from Debian 12 (docs/contributors/dependencies.md says what each is for). They are private to the library: no public
 # header includes one, except the Asio adapters, which a host opts into.
 
 # --- both libraries ----------------------------------------------------------------------------------------------------

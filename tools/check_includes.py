@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks that each module includes only what lies below it (docs/architecture.md).
+"""Checks that each module includes only what lies below it (docs/contributors/architecture.md).
 
     check_includes.py [ROOT]      checks the tree; exit status 1 and a line for each offence
     check_includes.py --self-test

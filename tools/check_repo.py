@@ -28,7 +28,7 @@ PATTERNS = [
     (("tests/",), re.compile(r"\[!(?:mayfail|shouldfail|hide)\]|\"\[\.\w*\]"), "a test outside the run is dead"),
 ]
 # What the patterns would find, and may be there: who uses the value of a failed Result has no way to go on.
-# Cloud auto-join gets its endpoints and credentials from the platform's variables (docs/cloud-join.md).
+# Cloud auto-join gets its endpoints and credentials from the platform's variables (docs/operators/cloud-join.md).
 ALLOWED = {("lib/foundation/base/status.cc", "std::abort("), ("lib/agent/cloud/variables.cc", "std::getenv(")}
 COMMENT = re.compile(r"^\s*(?://|\*|/\*)")
 EXEMPT = ("tools/check_repo.py", "bench/side_by_side/", "tests/conformance/")
@@ -39,11 +39,11 @@ AGENT_CODE = ("lib/node/", "lib/cluster/", "lib/agent/local/", "lib/agent/proxyc
               "lib/foundation/", "lib/frontend/", "daemon/")
 NEEDS_NO_TASK = {
     "doctor finds its failures by a rule for the cluster, or by polling": """
-        node/backups node/cluster_bootstrap node/doctor ca/vault_authority ca/vault_client gossip/retry_join leader/autopilot
+        backup/backups cluster/cluster_bootstrap telemetry/doctor ca/vault_authority ca/vault_client gossip/retry_join
         local/anti_entropy peering/stream raft/membership raft/node raft/node_recovery raft/tcp_transport
-        server/server_apply local/definition_store cloud/lookup_runner""",
+        leader/autopilot server/server_apply local/definition_store cloud/lookup_runner""",
     "it logs single events": """
-        node/cluster_leave node/cluster_member node/listeners leader/protection_reporter local/local_agent local/node_events
+        cluster/cluster_leave cluster/cluster_member serving/listeners leader/protection_reporter local/local_agent local/node_events
         log/log_clock log/raft_log server/server dns/udp_server http/process_monitors""",
     "it serves one caller, or runs outside the agent": """
         proxycfg/catalog_proxy xds/stream proxy/proxy proxy/self_registration proxy/sidecar""",
@@ -120,11 +120,11 @@ def check_tree(root):
 
 
 def check_packages(setup, page):
-    """Yields each package that scripts/setup installs and docs/dependencies.md does not name."""
+    """Yields each package that scripts/setup installs and docs/contributors/dependencies.md does not name."""
     for packages in re.findall(r"packages\+?=\((.*?)\n?\)", setup, re.DOTALL):
         for package in re.sub(r"#.*|\"[^\"]*\"", "", packages).split():
             if "`%s`" % package not in page:
-                yield "docs/dependencies.md: does not name %s, which scripts/setup installs" % package
+                yield "docs/contributors/dependencies.md: does not name %s, which scripts/setup installs" % package
 
 
 SELF_TEST = [  # (path, text, number of offences)
@@ -171,7 +171,7 @@ def main():
     root = sys.argv[1] if len(sys.argv) > 1 else os.path.join(os.path.dirname(os.path.abspath(__file__)), "..")
     count, offences = check_tree(root)
     offences += check_packages(*(open(os.path.join(root, path), encoding="utf-8").read()
-                                 for path in ("scripts/setup", "docs/dependencies.md")))
+                                 for path in ("scripts/setup", "docs/contributors/dependencies.md")))
     for offence in offences:
         print(offence)
     print("check_repo: %d files, %d offences" % (count, len(offences)))

@@ -1,4 +1,4 @@
-"""Renders docs/configuration.md from the key, flag and description tables in lib/agent/config.
+"""Renders docs/reference/configuration.md from the key, flag and description tables in lib/agent/config.
 
 Types and defaults come from the declaration of the member that each key fills. Source that is not understood raises.
 """
@@ -33,7 +33,7 @@ Later files override earlier ones, flags override files, and `-hcl` overrides ev
 Check files with `discoveryd validate PATH`; unknown keys are errors.
 
 - A dot stands for a block: `ports.http` is written `ports { http = 8500 }`.
-- Durations are strings such as `"500ms"` or `"10m"`. Addresses may be [templates](daemon.md#address-templates).
+- Durations are strings such as `"500ms"` or `"10m"`. Addresses may be [templates](../operators/daemon.md#address-templates).
 - Keys marked *Reload* take effect on `discoveryd reload` or SIGHUP. The others need a restart.
 - Defaults apply without `-dev`; a blank means unset.
 - `tls.*` stands for `tls.defaults` and the stanzas that inherit from it: `tls.internal_rpc`, `tls.https` and `tls.grpc`.

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Writes docs/configuration.md from the tables in lib/agent/config, docs/commands.md from the daemon's help,
-and docs/http-routes.md from the route tables."""
+"""Writes docs/reference/configuration.md from the tables in lib/agent/config, docs/reference/commands.md from the daemon's help,
+and docs/reference/http-routes.md from the route tables."""
 
 import argparse
 import re
@@ -82,9 +82,9 @@ def main() -> None:
     parser.add_argument("--check", action="store_true", help="fail if a page is out of date, and write nothing")
     arguments = parser.parse_args()
     pages = {
-        "docs/configuration.md": config_reference.render(read("lib/agent/config/descriptions.txt")),
-        "docs/commands.md": render_commands(arguments.daemon),
-        "docs/http-routes.md": route_reference.render(read(route_reference.DESCRIPTIONS), read(route_reference.RIGHTS)),
+        "docs/reference/configuration.md": config_reference.render(read("lib/agent/config/descriptions.txt")),
+        "docs/reference/commands.md": render_commands(arguments.daemon),
+        "docs/reference/http-routes.md": route_reference.render(read(route_reference.DESCRIPTIONS), read(route_reference.RIGHTS)),
     }
     for path, text in pages.items():
         if not arguments.check:

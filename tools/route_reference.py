@@ -1,4 +1,4 @@
-"""Renders docs/http-routes.md from route_descriptions.txt, and raises unless that file agrees with the daemon's route tables.
+"""Renders docs/reference/http-routes.md from route_descriptions.txt, and raises unless that file agrees with the daemon's route tables.
 
 The permissions come from tests/e2e/rights.txt, which tests/e2e/rights.py checks against running agents.
 """
@@ -22,14 +22,14 @@ curl 'localhost:8500/v1/health/service/web?passing&pretty'
 
 Parameters and bodies are those of Consul, with some [extensions](http-api.md). A `:word` in a path is a placeholder.
 
-Permissions matter only when [access control](security.md) is on. Send your token in the header `X-Consul-Token`.
+Permissions matter only when [access control](../operators/security.md) is on. Send your token in the header `X-Consul-Token`.
 
 - `service:write` stands for a rule such as `service "web" { policy = "write" }`, for the service that the request concerns.
   `intention:write` stands for `intentions = "write"` in the rule for the destination service.
 - A request without the permission is refused. Where the table says *filtered*, the response instead leaves out what the token
   may not read, and is empty or 404 if nothing remains.
 - The tables show the common case. A node's check needs `node` in place of `service`, and a request that touches several resources
-  needs a permission for each. The headers of a 403 [name the missing rule](security.md#diagnosing-a-403).
+  needs a permission for each. The headers of a 403 [name the missing rule](../operators/security.md#diagnosing-a-403).
 """
 
 

@@ -56,8 +56,8 @@ struct ApiResponse {
 ///
 /// Threads: any thread may start or destroy it, and its handles are thread-safe. Callbacks run on
 /// Environment::executor or, without one, on the agent's own thread, where they must not block.
-/// docs/embedding.md lists the threads that it starts. It does not survive fork(): in the child, calls fail
-/// with kCancelled and every object may be destroyed.
+/// docs/developers/embedding.md lists the threads that it starts. It does not survive fork(): in the child,
+/// calls fail with kCancelled and every object may be destroyed.
 class DISCOVERY_EXPORT Agent {
  public:
   /// Starts an agent without waiting for other agents; see ready(). Blocks for a few milliseconds. Fails with

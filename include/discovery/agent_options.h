@@ -53,7 +53,7 @@ struct AgentOptions {
 
   /// Remote only: "http://host:port", "https://host:port", "host:port" or "unix:///path", tried in turn.
   /// Or one of "kubernetes:///NAMESPACE", "etcd://HOST:PORT/PREFIX", "dns://[SERVER]/DOMAIN" and
-  /// "file:///PATH"; docs/backends.md lists what each supports.
+  /// "file:///PATH"; docs/developers/backends.md lists what each supports.
   std::vector<std::string> remote_urls = {"http://127.0.0.1:8500"};
   std::string token{};  ///< the ACL token of calls that have none
   /// Remote: for https URLs. Client and server: mutual TLS for RPC and Raft, where a server's certificate
@@ -63,8 +63,8 @@ struct AgentOptions {
   /// \name Client and server
   /// @{
   /// Members as "host" or "host:port", tried until one answers. The port defaults to `gossip_port`.
-  /// "provider=k8s ..." and "provider=aws ..." look members up (docs/cloud-join.md); with such an entry, the
-  /// agent reads the platform's environment variables when it starts.
+  /// "provider=k8s ..." and "provider=aws ..." look members up (docs/operators/cloud-join.md); with such an
+  /// entry, the agent reads the platform's environment variables when it starts.
   std::vector<std::string> join{};
   std::uint16_t gossip_port = 8301;  ///< UDP and TCP, opened at `advertise`; on a client 0 picks a free one
   std::string gossip_key{};          ///< the cluster's `encrypt` key, in base64

@@ -1,7 +1,8 @@
 #pragma once
 
 /// \file
-/// The C API, for C11, C++17 and other languages (docs/c-api.md). These rules hold for every function:
+/// The C API, for C11, C++17 and other languages (docs/developers/c-api.md). These rules hold for every
+/// function:
 ///
 /// - Errors: a discovery_code is returned, and discovery_last_error() has the message. Pointers must not be
 ///   null, except `options`, `call`, `user` and those marked optional. After a failure, `*out` is null.
@@ -106,8 +107,8 @@ discovery_code discovery_call_new(uint32_t timeout_ms, discovery_call** out);
 void discovery_call_cancel(discovery_call* call);
 void discovery_call_free(discovery_call* call);
 
-/// Starts an agent, in remote mode by default; docs/c-api.md lists the options. `environment` (optional) is
-/// an array like `environ`, whose CONSUL_* variables override the options. `log` is optional.
+/// Starts an agent, in remote mode by default; docs/developers/c-api.md lists the options. `environment`
+/// (optional) is an array like `environ`, whose CONSUL_* variables override the options. `log` is optional.
 discovery_code discovery_agent_start(const char* const* options, char* const* environment,
                                      discovery_log_fn log, void* user, discovery_agent** out);
 /// Waits until the agent reaches a cluster that has a leader.

@@ -2,8 +2,8 @@
 
 /// \file
 /// RaftNode replicates a program's own state across several servers with Raft
-/// (https://raft.github.io/raft.pdf). The state survives as long as a majority of them does. See docs/raft.md
-/// for the guarantees.
+/// (https://raft.github.io/raft.pdf). The state survives as long as a majority of them does. See
+/// docs/developers/raft.md for the guarantees.
 
 #include <chrono>
 #include <cstdint>

@@ -125,7 +125,7 @@ class DISCOVERY_EXPORT Registry {
  public:
   /// Registers a service on the agent, replacing any with the same ID. A later find() sees it.
   /// In remote mode, this includes a service of another process, which then leaves the ID alone. That needs a
-  /// lease; docs/library.md lists the limits.
+  /// lease; docs/developers/modes.md lists the limits.
   ///
   /// With Call::timeout, it waits that long for the catalog or the remote agent, and then fails with the
   /// cause: kUnavailable, kPermissionDenied (gossip key, datacenter) or kFailedPrecondition (the node name is

@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// One line of the audit log; docs/audit.md describes the fields. Pure.
+/// One line of the audit log; docs/operators/audit.md describes the fields. Pure.
 
 #include <chrono>
 #include <cstddef>

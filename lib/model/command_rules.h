@@ -15,7 +15,7 @@
 namespace discovery::model {
 
 /// A leader logs no command above the feature level of any server, which would lose a part of it. Level 0 is
-/// what Consul 1.16 understands; docs/versioning.md lists the others.
+/// what Consul 1.16 understands; docs/reference/versioning.md lists the others.
 struct Feature {
   unsigned level = 0;
   std::string_view name{};  ///< for messages; empty at level 0

@@ -1,5 +1,5 @@
 # Three servers, a client agent and a web service. There are no ACLs, so ports are published on loopback only.
-# Build discoveryd:local first; see docs/containers.md.
+# Build discoveryd:local first; see docs/operators/containers.md.
 name: discovery
 
 x-container: &container

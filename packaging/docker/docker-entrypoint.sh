@@ -1,5 +1,5 @@
 #!/bin/sh
-# The image's entrypoint. It takes the arguments and variables of Consul's image; see docs/containers.md.
+# The image's entrypoint. It takes the arguments and variables of Consul's image; see docs/operators/containers.md.
 set -euf
 
 data_dir=${CONSUL_DATA_DIR:-/consul/data}

@@ -1,4 +1,4 @@
-# Runs discoveryd under Consul's Helm chart 1.2.x, the series for Consul 1.16. See docs/containers.md.
+# Runs discoveryd under Consul's Helm chart 1.2.x, the series for Consul 1.16. See docs/operators/containers.md.
 global:
   name: consul
   # Servers and client agents. The controllers and consul-dataplane keep HashiCorp's images.

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks the names, TTLs and forwarding recipes of docs/dns.md, each in an empty network namespace. Needs root.
+"""Checks the names, TTLs and forwarding recipes of docs/operators/dns.md, each in an empty network namespace. Needs root.
 
     tests/e2e/dns_guide.py [SCENARIO...]      of: names systemd-resolved dnsmasq Unbound CoreDNS
 
@@ -19,7 +19,7 @@ from harness.cluster import run_scenarios
 from harness.network import ip
 from harness.process import Supervised, run
 
-PAGE = pathlib.Path(ROOT, "docs/dns.md").read_text()
+PAGE = pathlib.Path(ROOT, "docs/operators/dns.md").read_text()
 UPSTREAM, UPSTREAM_PORT = "10.0.0.53", 5300
 NODE = {"Node": "app-1", "Address": "10.0.0.17", "NodeMeta": {"rack": "a"}}
 

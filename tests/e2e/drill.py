@@ -23,7 +23,7 @@ ANSWERS = ("kv/?recurse", "kv-history/versions/app/?recurse", "catalog/service/w
 
 def example(page, opening):
     """The first HCL block of a page of the manual that starts like this."""
-    return re.search(rf"```hcl\n({opening}.*?)```", pathlib.Path(ROOT, "docs", page).read_text(), re.S)[1]
+    return re.search(rf"```hcl\n({opening}.*?)```", pathlib.Path(ROOT, "docs/operators", page).read_text(), re.S)[1]
 
 
 def management_token():

@@ -23,7 +23,7 @@ CLIENT = "10.0.0.17"
 SPARE = "10.0.0.4"
 # The first election, and requests that race it and are retried.
 BEFORE_ELECTION = "starting election|check=leader|failed to sync .*(No cluster leader|ACL not found)|url=/v1/acl/token"
-GUIDE = pathlib.Path(ROOT, "docs/security.md").read_text()
+GUIDE = pathlib.Path(ROOT, "docs/operators/security.md").read_text()
 SETUP, OPERATION = GUIDE.split("## Checking the cluster")
 
 
@@ -204,7 +204,7 @@ def scenario():
     shell(SERVERS[1], "discoveryd acl set-agent-token dns anonymous; discoveryd reload")
     until("DNS after a reload", lambda: shell(SERVERS[1], "dig @127.0.0.1 -p 8600 +short web.service.consul"), "")
 
-    save, restore, recover = re.split(r"\n## (?:Restore|Recover) ", pathlib.Path(ROOT, "docs/backup.md").read_text())
+    save, restore, recover = re.split(r"\n## (?:Restore|Recover) ", pathlib.Path(ROOT, "docs/operators/backup.md").read_text())
     shell(first, "discoveryd kv put color blue")
     follow(save)
     shell(first, "discoveryd kv put color red")

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Goes over limits of an agent (docs/limits.md), and looks for what the page promises: the answer, and the metric that
+"""Goes over limits of an agent (docs/reference/limits.md), and looks for what the page promises: the answer, and the metric that
 counts it.
 
     tests/e2e/limits.py
@@ -148,11 +148,11 @@ def dns(world, port):
 
 def page(world):
     """Each metric that the page names is shown, but for those that appear when they have counted."""
-    with open(os.path.join(ROOT, "docs/limits.md"), encoding="utf-8") as file:
+    with open(os.path.join(ROOT, "docs/reference/limits.md"), encoding="utf-8") as file:
         named = set(re.findall(r"`consul\.([a-z0-9_.]+)", file.read()))
     shown = world.ask("GET", "/v1/agent/metrics?format=prometheus")[1]
     missing = sorted(name for name in named if f"consul_{name.replace('.', '_')}" not in shown)
-    expect("metrics that docs/limits.md names", len(named) > 15 and not missing, seen=missing)
+    expect("metrics that docs/reference/limits.md names", len(named) > 15 and not missing, seen=missing)
 
 
 def main():
@@ -166,7 +166,7 @@ def main():
         sessions(world)
         dns(world, json.loads(world.ask("GET", "/v1/agent/self")[1])["DebugConfig"]["DNSPort"])
         page(world)
-    print("limits: all as docs/limits.md says")
+    print("limits: all as docs/reference/limits.md says")
 
 
 if __name__ == "__main__":

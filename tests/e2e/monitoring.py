@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A server exports every series that the alert rules and docs/metrics.md name, with plausible values."""
+"""A server exports every series that the alert rules and docs/reference/metrics.md name, with plausible values."""
 
 import pathlib
 import re
@@ -42,7 +42,7 @@ def scenario():
     text = call(ADDRESS, "agent/metrics?format=prometheus")
     values = {name: float(value) for name, value in re.findall(r"^consul_(\w+).* (\S+)$", text, re.M)}
     alerted = re.findall(r"consul_(\w+)", pathlib.Path(ROOT, "packaging/prometheus-alerts.yml").read_text())
-    cells = re.findall(r"^\| (`.*?) \|", pathlib.Path(ROOT, "docs/metrics.md").read_text(), re.M)
+    cells = re.findall(r"^\| (`.*?) \|", pathlib.Path(ROOT, "docs/reference/metrics.md").read_text(), re.M)
     documented = [re.sub(r"\W", "_", name) for name in re.findall(r"`(.*?)`", " ".join(cells))]
     assert alerted and documented
     missing = {*alerted, *documented} - values.keys()

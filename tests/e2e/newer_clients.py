@@ -199,7 +199,7 @@ def check_settings():
 
 
 def check_refusals():
-    """The list of docs/migration.md."""
+    """The list of docs/operators/migration.md."""
     def gateway(listener=None, **fields):
         listeners = [{"Name": "l", "Port": 1, "Protocol": "http", **(listener or {})}]
         return {"Kind": "api-gateway", "Name": "g", "Listeners": listeners, **fields}

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""GET /v1/watch as docs/watch-stream.md describes it: edits, ACLs, resumption, refusals and slow readers."""
+"""GET /v1/watch as docs/reference/watch-stream.md describes it: edits, ACLs, resumption, refusals and slow readers."""
 
 import base64
 import http.client

@@ -17,7 +17,7 @@ from .network import attempt, free_ports
 from .process import Process
 
 REGION = "eu-west-1"
-# The permissions that docs/backup.md lists.
+# The permissions that docs/operators/backup.md lists.
 ACTIONS = ["s3:ListBucket", "s3:ListBucketMultipartUploads", "s3:PutObject", "s3:GetObject", "s3:DeleteObject",
            "s3:AbortMultipartUpload"]
 

@@ -103,7 +103,7 @@ echo "c_api: both shared libraries export $(wc -l <pinned) C functions"
 # --- the manual, and the C++20 headers -----------------------------------------------------------------------------------
 
 # shellcheck disable=SC2016 # Markdown's backticks
-sed -n '/^```c$/,/^```$/{/^```/!p}' "$root/docs/c-api.md" >manual.c
+sed -n '/^```c$/,/^```$/{/^```/!p}' "$root/docs/developers/c-api.md" >manual.c
 gcc -std=c11 "${warnings[@]}" -I"$static/include" -fsyntax-only manual.c
 
 wrong=()

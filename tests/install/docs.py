@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks the C++ and shell blocks of README.md and docs/*.md.
+"""Checks the C++ and shell blocks of README.md and the pages below docs/.
 
     docs.py INCLUDE_DIR DISCOVERYD
 
@@ -25,7 +25,7 @@ NAMES = ("agent", "registry", "watch", "registration", "kv", "session", "node")
 
 
 def blocks(language):
-    for path in [os.path.join(ROOT, "README.md"), *sorted(glob.glob(os.path.join(ROOT, "docs", "*.md")))]:
+    for path in [os.path.join(ROOT, "README.md"), *sorted(glob.glob(os.path.join(ROOT, "docs", "**", "*.md"), recursive=True))]:
         with open(path, encoding="utf-8") as page:
             text = page.read()
         for found in BLOCK.finditer(text):

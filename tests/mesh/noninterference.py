@@ -35,7 +35,7 @@ KINDS = (
     "terminating-gateway",
     "exported-services",
 )
-#: What differs between any two runs, and the flag that docs/http-api.md documents.
+#: What differs between any two runs, and the flag that docs/reference/http-api.md documents.
 NOISE = [
     r'(index|LastContact|ResultsFilteredByACLs|FilteredByACLs|version|LTime|Hash)\\?["\']: ?'
     r'(b?"(?:[^"\\]|\\.)*"|b?\'(?:[^\'\\]|\\.)*\'|\w+)',

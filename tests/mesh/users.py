@@ -33,8 +33,8 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 
 
 def guide():
-    with step("the commands of docs/mesh.md give a denied and then an allowed call"):
-        section = (ROOT / "docs/mesh.md").read_text().split("\n## ")[1]
+    with step("the commands of docs/operators/mesh.md give a denied and then an allowed call"):
+        section = (ROOT / "docs/operators/mesh.md").read_text().split("\n## ")[1]
         script = "".join(re.findall(r"^```sh\n(.*?)^```", section, re.M | re.S))
         log = Run.folder / "guide.log"
         with log.open("w") as output:

@@ -138,7 +138,7 @@ def rotation():
 def outages():
     with step("a server starts while Vault is sealed, and gets its root later", needed=True):
         vault = Vault()
-        policy = (ROOT / "docs/vault.md").read_text().split("```hcl\n")[1].split("```")[0]
+        policy = (ROOT / "docs/operators/vault.md").read_text().split("```hcl\n")[1].split("```")[0]
         vault.write("sys/policies/acl/mesh", policy=policy.replace("mesh-root", "root").replace("mesh-dc1", "leaves"))
         settings = vault.settings()
         vault.write("sys/seal")

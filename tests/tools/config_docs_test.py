@@ -10,7 +10,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "tools"))
 from config_reference import read, render
 
 DESCRIPTIONS = read("lib/agent/config/descriptions.txt")
-PAGE = read("docs/configuration.md")
+PAGE = read("docs/reference/configuration.md")
 
 
 class ConfigurationReference(unittest.TestCase):

@@ -7,8 +7,8 @@
 
 namespace discovery::cloud {
 
-/// Finds the region and the credentials of a client, in the order that docs/cloud-join.md lists. The first
-/// source that is configured decides: if it fails, no other identity is tried. Threads: as Lookup.
+/// Finds the region and the credentials of a client, in the order that docs/operators/cloud-join.md lists.
+/// The first source that is configured decides: if it fails, no other identity is tried. Threads: as Lookup.
 class AwsIdentity {
  public:
   /// Both must outlive it.

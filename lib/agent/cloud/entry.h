@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// The `provider=NAME key=value ...` entries of `retry_join` (docs/cloud-join.md). All functions are pure.
+/// The `provider=NAME key=value ...` entries of `retry_join` (docs/operators/cloud-join.md). Pure.
 
 #include <cstdint>
 #include <string>

@@ -1,8 +1,8 @@
 #pragma once
 
 /// \file
-/// Reads the lines of GET /v1/watch (docs/watch-stream.md), and applies their edits. Pure. Errors are
-/// kUnavailable, as for any response that is not what was asked for.
+/// Reads the lines of GET /v1/watch (docs/reference/watch-stream.md), and applies their edits. Pure. Errors
+/// are kUnavailable, as for any response that is not what was asked for.
 
 #include <cstddef>
 #include <cstdint>

@@ -16,9 +16,9 @@
 
 namespace discovery::remote {
 
-/// The connection that watches share with a discoveryd (docs/watch-stream.md). It is open while it has
-/// watches. If the agent has no such endpoint, or a proxy in between breaks it, all watches are declined for
-/// a while.
+/// The connection that watches share with a discoveryd (docs/reference/watch-stream.md). It is open while it
+/// has watches. If the agent has no such endpoint, or a proxy in between breaks it, all watches are declined
+/// for a while.
 ///
 /// Threads: the loop's. Blocks: never. It outlives its listeners, and the link outlives it.
 class WatchStream final : private Link::Observer {

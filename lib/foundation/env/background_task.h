@@ -48,7 +48,7 @@ class TaskRegister {
 /// Work that no caller waits for. It is in the register for the lifetime of this object.
 class BackgroundTask {
  public:
-  /// `name` is a literal; docs/monitoring.md lists the names. `subject` tells tasks of one name apart.
+  /// `name` is a literal that docs/operators/monitoring.md lists. `subject` tells tasks of one name apart.
   BackgroundTask(Env& env, std::string_view name, std::string subject = {});
   /// For a task that keeps its own status. `poll` is called when the register is read, and must be quick.
   BackgroundTask(Env& env, std::string_view name, std::function<Status()> poll);

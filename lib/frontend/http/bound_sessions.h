@@ -2,7 +2,7 @@
 
 /// \file
 /// Sessions that end with the connection over which they were made: PUT /v1/session/create?while-connected
-/// (docs/http-api.md). A holder that dies is known at once, where a TTL would have to pass.
+/// (docs/reference/http-api.md). A holder that dies is known at once, where a TTL would have to pass.
 
 #include <cstddef>
 #include <functional>

@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// Ends a session as soon as its process on this host has exited (docs/http-api.md, "Process monitors").
+/// Ends a session as soon as its process on this host has exited (docs/reference/http-api.md).
 ///
 /// The process keeps a loopback UDP port bound. The kernel frees that port only when the process closes it or
 /// exits, so a successful bind() proves what a closed connection cannot.

@@ -1,8 +1,8 @@
 #pragma once
 
 /// \file
-/// The admission rule of shared limits (docs/limits.md): anybody may take from the first half of a limit, and
-/// only a caller whose token is valid now from the second. Pure.
+/// The admission rule of shared limits (docs/reference/limits.md): anybody may take from the first half of a
+/// limit, and only a caller whose token is valid now from the second. Pure.
 
 #include <cstddef>
 #include <cstdint>

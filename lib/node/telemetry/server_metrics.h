@@ -14,7 +14,7 @@ namespace discovery::node {
 /// Whether the server's latest write to its Raft log failed for lack of space.
 bool has_full_disk(const server::Server& server);
 
-/// Samples a server's leadership, Raft and CA state into Consul's key metrics (docs/metrics.md).
+/// Samples a server's leadership, Raft and CA state into Consul's key metrics (docs/reference/metrics.md).
 /// Threads: the loop's. Its arguments outlive every use of it.
 class ServerMetrics {
  public:

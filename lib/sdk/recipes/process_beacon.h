@@ -12,8 +12,9 @@
 
 namespace discovery::recipes {
 
-/// The client side of a process monitor (docs/http-api.md): keeps a loopback port bound, and asks the agent
-/// to monitor it. Destroying it tells the agent to release the key and end the session. Threads: the loop's.
+/// The client side of a process monitor (docs/reference/http-api.md): keeps a loopback port bound, and asks
+/// the agent to monitor it. Destroying it tells the agent to release the key and end the session. Threads:
+/// the loop's.
 class ProcessBeacon {
  public:
   /// Gets the result of the first request, and then each failure after a success. kFailedPrecondition: the

@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// What a secondary datacenter replicates (docs/cluster.md). Threads: the loop's.
+/// What a secondary datacenter replicates (docs/operators/cluster.md). Threads: the loop's.
 
 #include <memory>
 #include <string>

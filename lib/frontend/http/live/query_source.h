@@ -22,8 +22,8 @@ struct Context;
 
 namespace live {
 
-/// One watch of GET /v1/watch (docs/watch-stream.md). It keeps results rather than lines: a line is the
-/// difference between the result that the client has and the latest one.
+/// One watch of GET /v1/watch (docs/reference/watch-stream.md). It keeps results rather than lines: a line is
+/// the difference between the result that the client has and the latest one.
 ///
 /// Threads: the loop's. Blocks: never. The context outlives it.
 class QuerySource final : public WatchSource, private model::Sink {

@@ -1,4 +1,4 @@
-// /v1/watch: any number of watches on one connection (docs/watch-stream.md).
+// /v1/watch: any number of watches on one connection (docs/reference/watch-stream.md).
 
 #include <algorithm>
 #include <array>

@@ -1,4 +1,5 @@
-// The recoveries of docs/backup.md, which lose writes by design: a rebuild from a backup, and peers.json.
+// The recoveries of docs/operators/backup.md, which lose writes by design: a rebuild from a backup, and
+// peers.json.
 
 #include "tests/unit/simulation/cluster/story.h"
 
