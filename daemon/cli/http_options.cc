@@ -1,10 +1,10 @@
 #include "daemon/cli/http_options.h"
 
-#include <charconv>
 #include <utility>
 
 #include "daemon/cli/data_source.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/url_parts.h"
 #include "lib/foundation/base/user_text.h"
 
 namespace discovery::cli {
@@ -30,25 +30,13 @@ Result<bool> bool_of(const Environment& env, const char* variable, bool fallback
 /// Splits "host:port", "[v6]:port" or "host" (the scheme's usual port).
 Status parse_host_port(std::string_view text, ApiClientConfig& config) {
   Status malformed = invalid_argument("invalid address " + base::go_quote(text));
-  std::string_view host = text;
-  std::string_view port;
-  if (text.starts_with('[')) {
-    const std::size_t close = text.find(']');
-    if (close == std::string_view::npos) return malformed;
-    host = text.substr(1, close - 1);
-    port = text.substr(close + 1);
-    if (!port.empty() && !port.starts_with(':')) return malformed;
-    if (!port.empty()) port.remove_prefix(1);
-  } else if (const std::size_t colon = text.find(':'); colon != std::string_view::npos) {
-    host = text.substr(0, colon);
-    port = text.substr(colon + 1);
-  }
+  const base::AddressParts address = base::split_address(text);
+  if (address.has_stray_bracket() || address.has_extra_colons()) return malformed;
+  const std::string_view host = address.host;
+  const std::string_view port = address.port.value_or("");
   int number = config.tls ? 443 : 80;
-  if (!port.empty()) {
-    const auto [end, error] = std::from_chars(port.data(), port.data() + port.size(), number);
-    if (error != std::errc() || end != port.data() + port.size()) return malformed;
-  }
-  if (number < 1 || number > 65535) return malformed;
+  if (!port.empty()) number = base::parse_port(port).value_or(0);
+  if (number == 0) return malformed;
   // A name with white space or control characters would end up in the Host header.
   for (const char c : host) {
     if (static_cast<unsigned char>(c) <= 0x20 || static_cast<unsigned char>(c) == 0x7F) return malformed;
@@ -59,10 +47,9 @@ Status parse_host_port(std::string_view text, ApiClientConfig& config) {
 }
 
 Status parse_address(std::string_view address, ApiClientConfig& config) {
-  const std::size_t separator = address.find("://");
-  if (separator != std::string_view::npos) {
-    const std::string_view scheme = address.substr(0, separator);
-    address.remove_prefix(separator + 3);
+  if (const base::UrlParts url = base::split_url(address); url.scheme) {
+    const std::string_view scheme = *url.scheme;
+    address = url.after_scheme;
     if (scheme == "unix") {
       config.unix_socket = address;
       return address.empty() ? invalid_argument("missing path of the unix socket") : Status();

@@ -7,6 +7,7 @@
 #include "daemon/cli/service_definition.h"
 #include "daemon/cli/service_files.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/url_parts.h"
 #include "lib/foundation/hcl/hcl.h"
 
 namespace discovery::cli {
@@ -39,23 +40,17 @@ Result<Value> parse_service_address(std::string_view text) {
   const auto fail_with = [&](const char* what) {
     return invalid_argument("Invalid Tagged Address: address " + std::string(text) + ": " + what);
   };
-  const std::size_t colon = text.rfind(':');
-  if (colon == std::string_view::npos) return fail_with("missing port in address");
-  std::string_view host = text.substr(0, colon);
-  const std::string_view port = text.substr(colon + 1);
-  if (host.starts_with('[')) {
-    if (!host.ends_with(']')) return fail_with("missing port in address");
-    host = host.substr(1, host.size() - 2);
-  } else if (host.find(':') != std::string_view::npos) {
-    return fail_with("too many colons in address");
-  }
+  const base::AddressParts address = base::split_address(text);
+  if (!address.port || address.has_stray_bracket()) return fail_with("missing port in address");
+  if (address.has_extra_colons()) return fail_with("too many colons in address");
+  const std::string_view port = *address.port;
   int number = 0;
   const auto [end, error] = std::from_chars(port.data(), port.data() + port.size(), number);
   if (error != std::errc() || end != port.data() + port.size()) {
     return invalid_argument("Invalid Tagged Address: strconv.Atoi: parsing " + base::go_quote(port) +
                             ": invalid syntax");
   }
-  return Value(Value::Object{{"Address", value_of(std::string(host))}, {"Port", value_of(number)}});
+  return Value(Value::Object{{"Address", value_of(std::string(address.host))}, {"Port", value_of(number)}});
 }
 
 class ServicesRegister final : public Command {

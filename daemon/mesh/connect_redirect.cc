@@ -7,6 +7,7 @@
 #include "daemon/cli/program.h"
 #include "daemon/mesh/proxy_lookup.h"
 #include "daemon/mesh/redirect_rules.h"
+#include "lib/foundation/base/url_parts.h"
 
 namespace discovery::cli {
 namespace {
@@ -83,7 +84,7 @@ class ConnectRedirect final : public Command {
     std::vector<std::string>& open = rules_.excluded_inbound_ports;
     for (const char* key : {"envoy_prometheus_bind_addr", "envoy_stats_bind_addr"}) {
       if (const std::string address = text_of(*config, key); !address.empty())
-        open.push_back(address.substr(address.rfind(':') + 1));
+        open.emplace_back(base::split_address(address).port.value_or(address));
     }
     for (const model::ExposePath& path : proxy.expose.paths)
       open.push_back(std::to_string(path.listener_port));

@@ -9,7 +9,7 @@
 
 #include "daemon/cli/reply.h"
 #include "lib/foundation/base/strings.h"
-#include "lib/net/dial/url.h"
+#include "lib/foundation/base/url_parts.h"
 
 namespace discovery::cli {
 namespace {
@@ -60,17 +60,16 @@ Result<GrpcAddress> discover_grpc_address(Context& context, ApiClient& client, c
   const bool tls = secure != 0 && (has_ca || plain == 0);
   const std::string socket = only_socket(*self, tls ? "GRPCTLSAddrs" : "GRPCAddrs");
   if (socket.empty()) return GrpcAddress{tls ? "https://" + on_port(secure) : on_port(plain)};
-  if (std::error_code ignored; !std::filesystem::exists(socket.substr(socket.find("://") + 3), ignored))
+  if (std::error_code ignored; !std::filesystem::exists(base::split_url(socket).after_scheme, ignored))
     warn(context, "the agent serves gRPC only at " + socket + ", which is not visible here (see -grpc-addr)");
   return GrpcAddress{socket, tls};
 }
 
 /// Sets the address of `target`, and whether it uses TLS.
 Status apply_grpc_address(const GrpcAddress& address, GrpcTarget& target) {
-  const std::size_t separator = address.text.find("://");
-  const bool has_scheme = separator != std::string::npos;
-  const std::string scheme = has_scheme ? base::to_lower(address.text.substr(0, separator)) : "http";
-  const std::string rest = address.text.substr(has_scheme ? separator + 3 : 0);
+  const base::UrlParts url = base::split_url(address.text);
+  const std::string scheme = base::to_lower(url.scheme.value_or("http"));
+  const std::string_view rest = url.after_scheme;
   if (scheme == "unix") {
     target.socket = rest;
     target.tls = address.secure_socket;
@@ -146,7 +145,7 @@ Result<GrpcTarget> GrpcOptions::resolve(Context& context, ApiClient& client,
 }
 
 Result<env::Endpoint> parse_host_port(std::string_view flag, std::string_view text) {
-  const auto parts = health::split_host_port(text);
+  const auto parts = base::split_host_port(text);
   if (!parts.ok()) return invalid_argument(std::string(flag) + ": " + parts.status().message());
   return env::Endpoint{parts->first, parts->second};
 }

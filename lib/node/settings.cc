@@ -11,11 +11,11 @@
 #include <discovery/version.h>
 
 #include "lib/foundation/base/encoding.h"
+#include "lib/foundation/base/url_parts.h"
 #include "lib/frontend/dns/zone.h"
 #include "lib/model/agent/consul_version.h"
 #include "lib/model/agent/local_agent.h"
 #include "lib/model/config/config_entry.h"
-#include "lib/net/dial/url.h"
 #include "lib/net/tls/connection.h"
 
 namespace discovery::node {
@@ -383,7 +383,7 @@ metrics::Pusher::Options push_options(const Config& config) {
   const agent::TelemetryConfig& from = config.telemetry;
   const auto target = [](const std::string& address) -> std::optional<metrics::Pusher::Target> {
     if (address.empty()) return std::nullopt;
-    auto parts = health::split_host_port(address);
+    auto parts = base::split_host_port(address);
     if (!parts.ok()) return std::nullopt;  // validate() has refused it
     return metrics::Pusher::Target{std::move(parts->first), parts->second};
   };

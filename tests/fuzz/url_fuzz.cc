@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include "lib/foundation/base/url_parts.h"
 #include "lib/net/dial/url.h"
 #include "lib/net/http1/proxy.h"
 
@@ -29,7 +30,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
       if (next.ok()) check(*next);
     }
   }
-  (void)discovery::health::split_host_port(text);
+  (void)discovery::base::split_host_port(text);
   // The same two lines as HTTP_PROXY and NO_PROXY.
   const discovery::http1::ProxySettings settings{std::string(text.substr(0, line)), "",
                                                  std::string(text.substr(line + 1))};

@@ -1,12 +1,12 @@
 #include "lib/agent/cloud/endpoint.h"
 
+#include "lib/foundation/base/url_parts.h"
 #include "lib/foundation/env/env.h"
 
 namespace discovery::cloud {
 
 Result<health::Url> parse_endpoint(std::string_view setting, const std::string& text) {
-  Result<health::Url> url =
-      health::parse_url(text.find("://") == std::string::npos ? "https://" + text : text);
+  Result<health::Url> url = health::parse_url(base::split_url(text).scheme ? text : "https://" + text);
   if (url.ok() && text.find_first_of("@?#") == std::string::npos) return url;
   return invalid_argument(std::string(setting) + " must be an http or https URL without a user or query");
 }

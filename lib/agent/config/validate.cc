@@ -10,13 +10,13 @@
 #include "lib/agent/config/validate_network.h"
 #include "lib/audit/sink.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/url_parts.h"
 #include "lib/foundation/base/uuid.h"
 #include "lib/foundation/env/loops.h"
 #include "lib/model/catalog/records.h"
 #include "lib/model/catalog/validation.h"
 #include "lib/model/config/config_entry.h"
 #include "lib/model/mesh/vault_config.h"
-#include "lib/net/dial/url.h"
 
 namespace discovery::config {
 namespace {
@@ -215,10 +215,9 @@ Status check_durations(const Config& config) {
 
 /// Scheme and authority, as browsers spell an origin.
 bool is_origin(std::string_view text) {
-  const std::size_t slashes = text.find("://");
-  const std::string_view scheme = text.substr(0, slashes);
-  if (slashes == std::string_view::npos || (scheme != "http" && scheme != "https")) return false;
-  const std::string_view authority = text.substr(slashes + 3);
+  const base::UrlParts url = base::split_url(text);
+  if (url.scheme != "http" && url.scheme != "https") return false;
+  const std::string_view authority = url.after_scheme;
   return !authority.empty() && authority.find_first_of("/?#@* ") == std::string_view::npos;
 }
 
@@ -282,7 +281,7 @@ Status check_telemetry(const agent::TelemetryConfig& telemetry) {
                                      std::pair("statsite_address", &telemetry.statsite_address),
                                      std::pair("dogstatsd_addr", &telemetry.dogstatsd_addr)}) {
     if (address->empty()) continue;
-    if (const auto parts = health::split_host_port(*address); !parts.ok()) {
+    if (const auto parts = base::split_host_port(*address); !parts.ok()) {
       return invalid_config("telemetry." + std::string(key) + ": " + std::string(parts.status().message()),
                             "use host:port, such as \"127.0.0.1:8125\"");
     }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/url_parts.h"
 #include "lib/net/dial/url.h"
 
 namespace discovery::agent {
@@ -17,7 +18,7 @@ struct CheckTarget {
 
 Result<CheckTarget> split_grpc_target(const std::string& target) {
   const std::size_t slash = std::min(target.find('/'), target.size());
-  const auto server = health::split_host_port(std::string_view(target).substr(0, slash));
+  const auto server = base::split_host_port(std::string_view(target).substr(0, slash));
   if (!server.ok()) return server.status();
   return CheckTarget{
       {}, target.substr(slash), {0, "/grpc.health.v1.Health/Check", server->second, "http2", true}};

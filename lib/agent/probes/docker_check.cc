@@ -13,6 +13,7 @@
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/go_time.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/url_parts.h"
 #include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/net/dial/url.h"
@@ -205,7 +206,7 @@ Result<DockerHost> parse_docker_host(std::string_view text) {
   if (!text.starts_with(kTcp)) return refused;
   const std::string_view rest = text.substr(kTcp.size());
   const std::string authority(rest.substr(0, rest.find('/')));
-  const auto target = split_host_port(authority);
+  const auto target = base::split_host_port(authority);
   if (!target.ok()) return refused;
   return DockerHost{{.host = target->first, .port = target->second}, authority, authority};
 }

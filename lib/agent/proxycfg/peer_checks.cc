@@ -1,7 +1,6 @@
 #include "lib/agent/proxycfg/peer_checks.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -9,6 +8,7 @@
 
 #include "lib/agent/proxycfg/peer_roots.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/url_parts.h"
 #include "lib/model/mesh/peering.h"
 
 namespace discovery::proxycfg {
@@ -65,14 +65,10 @@ bool is_peering_server_name(std::string_view name) {
 }
 
 std::optional<model::ServiceAddress> parse_server_address(std::string_view text) {
-  const std::size_t colon = text.rfind(':');
-  if (colon == std::string_view::npos) return std::nullopt;
-  std::uint16_t port = 0;
-  const char* const end = text.data() + text.size();
-  if (std::from_chars(text.data() + colon + 1, end, port).ptr != end || port == 0) return std::nullopt;
-  std::string_view host = text.substr(0, colon);
-  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
-  return model::ServiceAddress{std::string(host), port};
+  const base::AddressParts address = base::split_address(text);
+  const std::uint16_t port = base::parse_port(address.port.value_or("")).value_or(0);
+  if (port == 0) return std::nullopt;
+  return model::ServiceAddress{std::string(address.host), port};
 }
 
 std::vector<Result<PeerTrust>> check_bundles(model::TrustBundles bundles) {

@@ -17,6 +17,7 @@
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/url_parts.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/foundation/hcl/hcl.h"
 #include "lib/net/dial/url.h"
@@ -282,8 +283,7 @@ class KubernetesLogin final : public Proof {
 
  private:
   std::string url(const std::string& path) const {
-    const std::string host =
-        config_.host.find("://") == std::string::npos ? "https://" + config_.host : config_.host;
+    const std::string host = base::split_url(config_.host).scheme ? config_.host : "https://" + config_.host;
     return (host.ends_with('/') ? host.substr(0, host.size() - 1) : host) + path;
   }
 

@@ -9,6 +9,7 @@
 #include "lib/cluster/gossip/remote_error.h"
 #include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/url_parts.h"
 #include "lib/foundation/env/dial_failure.h"
 #include "lib/foundation/env/env.h"
 
@@ -525,17 +526,16 @@ void Pool::join(const std::vector<std::string>& addresses, bool ignore_old_event
       join_address(*at, name, ignore_old_events, joining);
       continue;
     }
-    const std::size_t colon = host.rfind(':');
-    const auto wanted = env::Endpoint::parse(
-        "0.0.0.0" + (colon == std::string::npos ? std::string() : host.substr(colon)), port);
+    const base::AddressParts address = base::split_address(host);
+    const std::optional<std::uint16_t> wanted = address.port ? base::parse_port(*address.port) : port;
     if (!wanted) {
       joining->fail(Code::kInvalidArgument, "Failed to resolve " + text + ": its port is invalid");
       continue;
     }
     ++joining->pending;
-    env_.resolve(host.substr(0, colon), [this, life = lifetime_.token(), name, at = *wanted, host,
-                                         ignore_old_events,
-                                         joining](Result<std::vector<std::string>> found) mutable {
+    env_.resolve(std::string(address.host), [this, life = lifetime_.token(), name,
+                                             at = env::Endpoint{{}, *wanted}, host, ignore_old_events,
+                                             joining](Result<std::vector<std::string>> found) mutable {
       if (life.expired()) return;
       if (!found.ok()) {
         joining->fail(found.status().code(), "Failed to resolve " + host + ": " + found.status().message());

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "lib/cluster/peering/messages.h"
-#include "lib/net/dial/url.h"
+#include "lib/foundation/base/url_parts.h"
 
 namespace discovery::peering {
 
@@ -15,7 +15,7 @@ OutgoingCall::OutgoingCall(env::Env& env, const model::Peering& peering, std::st
 }
 
 Status OutgoingCall::connect(const model::Peering& peering, std::string_view method) {
-  const auto target = health::split_host_port(address_);
+  const auto target = base::split_host_port(address_);
   if (!target.ok()) return target.status();
   tls::Context::Options trust{.valid_at = env_.clock().wall()};
   for (const std::string& pem : peering.peer_ca_pems) trust.ca_text += pem + "\n";

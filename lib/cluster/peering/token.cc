@@ -2,9 +2,9 @@
 
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/url_parts.h"
 #include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/codec/json_writer.h"
-#include "lib/net/dial/url.h"
 
 namespace discovery::peering {
 
@@ -44,7 +44,7 @@ Result<Token> decode_token(std::string_view text) {
 
 Status check_addresses(const std::vector<std::string>& addresses) {
   for (const std::string& address : addresses) {
-    const auto parts = health::split_host_port(address);
+    const auto parts = base::split_host_port(address);
     if (!parts.ok() || parts->second == 0 || address.starts_with(':') ||
         address.find('/') != std::string::npos)
       return invalid_argument(address + " is not a valid peering server address");

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <deque>
 #include <optional>
 #include <variant>
@@ -12,6 +11,7 @@
 #include "lib/cluster/raft/wire.h"
 #include "lib/foundation/base/backoff.h"
 #include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/base/url_parts.h"
 
 namespace discovery::raft {
 namespace {
@@ -432,14 +432,12 @@ TcpTransport::TcpTransport(env::Env& env, Options options) : env_(env), options_
 void TcpTransport::dial(const std::string& address, Options::Opened done) {
   if (const auto to = env::Endpoint::parse(address, 0); to)
     return env_.connect(*to, options_.heartbeat_timeout, std::move(done));
-  const std::size_t colon = std::min(address.rfind(':'), address.size());
-  std::uint16_t port = 0;
-  const char* const end = address.data() + address.size();
-  if (colon == address.size() || std::from_chars(address.data() + colon + 1, end, port).ptr != end)
-    return done(invalid_argument("invalid server address: " + address));
+  const base::AddressParts parts = base::split_address(address);
+  const std::uint16_t port = base::parse_port(parts.port.value_or("")).value_or(0);
+  if (port == 0) return done(invalid_argument("invalid server address: " + address));
   // Names are looked up each time: where servers have others' addresses after a restart, their names stay.
-  env_.resolve(address.substr(0, colon), [this, port, life = lifetime_.token(), done = std::move(done)](
-                                             Result<std::vector<std::string>> found) mutable {
+  env_.resolve(std::string(parts.host), [this, port, life = lifetime_.token(), done = std::move(done)](
+                                            Result<std::vector<std::string>> found) mutable {
     if (life.expired()) return;
     if (!found.ok()) return done(found.status());
     env_.connect({found->front(), port}, options_.heartbeat_timeout, std::move(done));

@@ -1,10 +1,10 @@
 #include "lib/foundation/env/env.h"
 
-#include <charconv>
 #include <string>
 #include <string_view>
 
 #include "lib/foundation/base/ip_address.h"
+#include "lib/foundation/base/url_parts.h"
 
 namespace discovery::env {
 
@@ -16,23 +16,11 @@ std::string Endpoint::to_string() const {
 }
 
 std::optional<Endpoint> Endpoint::parse(std::string_view text, std::uint16_t default_port) {
-  Endpoint endpoint{std::string(text), default_port};
-  const std::size_t colon = text.rfind(':');
-  const bool bracketed = text.starts_with('[');
-  // Without brackets the port of an IPv6 address could not be told from its last part.
-  const bool has_port =
-      colon != std::string_view::npos && (bracketed ? text[colon - 1] == ']' : text.find(':') == colon);
-  if (has_port) {
-    const std::string_view port = text.substr(colon + 1);
-    const auto [end, error] = std::from_chars(port.data(), port.data() + port.size(), endpoint.port);
-    if (error != std::errc() || end != port.data() + port.size()) return std::nullopt;
-    endpoint.address = text.substr(0, colon);
-  }
-  if (bracketed && endpoint.address.ends_with(']')) {
-    endpoint.address = endpoint.address.substr(1, endpoint.address.size() - 2);
-  }
-  if (!base::is_ip_address(endpoint.address)) return std::nullopt;
-  return endpoint;
+  base::AddressParts address = base::split_address(text);
+  if (address.has_extra_colons()) address = {.host = text};
+  const std::optional<std::uint16_t> port = address.port ? base::parse_port(*address.port) : default_port;
+  if (!port || !base::is_ip_address(address.host)) return std::nullopt;
+  return Endpoint{std::string(address.host), *port};
 }
 
 }  // namespace discovery::env

@@ -7,6 +7,7 @@
 
 #include "lib/foundation/base/and_then.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/url_parts.h"
 #include "lib/foundation/codec/protobuf.h"
 #include "lib/frontend/envoy/access_logs.h"
 #include "lib/model/acl/acl.h"
@@ -91,12 +92,6 @@ std::string encode_server(std::string_view id, std::string_view address, std::st
   return out;
 }
 
-/// "[::1]:8300" becomes "::1".
-std::string_view host_of(std::string_view address) {
-  address = address.substr(0, address.rfind(':'));
-  return address.starts_with('[') ? address.substr(1, address.size() - 2) : address;
-}
-
 /// A server without Raft peers has no autopilot state, but is in the catalog.
 std::vector<model::ClusterServer> registered_servers(const model::ServiceNodes& rows) {
   std::vector<model::ClusterServer> servers;
@@ -118,7 +113,7 @@ std::string encode_servers(std::vector<model::ClusterServer> servers, const mode
   std::string out;
   for (const model::ClusterServer& server : servers) {
     if (!server.healthy && !(server.votes && server.status == kAlive)) continue;
-    std::string_view address = host_of(server.address);
+    std::string_view address = base::split_address(server.address).host;
     for (const model::ServiceNode& row : rows) {
       const model::Text* const tagged = row.node->tagged_addresses.find("wan");
       if (wan && tagged != nullptr && row.node->id == server.id) address = tagged->view();

@@ -1,10 +1,10 @@
 #include "lib/frontend/envoy/bootstrap.h"
 
-#include <charconv>
 #include <chrono>
 #include <set>
 
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/url_parts.h"
 #include "lib/frontend/envoy/access_logs.h"
 #include "lib/frontend/envoy/clusters.h"
 #include "lib/frontend/envoy/endpoints.h"
@@ -110,15 +110,11 @@ class BootstrapBuilder {
   }
 
   model::ServiceAddress parse_address(std::string_view key, std::string_view text) {
-    const std::size_t colon = text.rfind(':');
-    std::string_view host = text.substr(0, colon);
-    if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
-    const std::string_view digits = text.substr(colon + 1);
-    std::uint16_t port = 0;
-    const char* const end = digits.data() + digits.size();
-    if (std::from_chars(digits.data(), end, port).ptr != end || port == 0 || !is_ip(host))
+    const base::AddressParts address = base::split_address(text);
+    const std::uint16_t port = base::parse_port(address.port.value_or("")).value_or(0);
+    if (port == 0 || !is_ip(address.host))
       reject(key, "needs an IP address and a port, not " + base::go_quote(text));
-    return {std::string(host), port};
+    return {std::string(address.host), port};
   }
 
   /// A route that lets one part of the admin interface through.

@@ -5,14 +5,14 @@
 #include <utility>
 
 #include "lib/foundation/base/strings.h"
-#include "lib/net/dial/url.h"
+#include "lib/foundation/base/url_parts.h"
 
 namespace discovery::proxy {
 namespace {
 
 /// Parses "host:port" or ":port". The port is 0 for anything else.
 model::ServiceAddress flag_address(const std::string& text, const std::string& default_host) {
-  const auto parts = health::split_host_port(text.starts_with(':') ? default_host + text : text);
+  const auto parts = base::split_host_port(text.starts_with(':') ? default_host + text : text);
   return parts.ok() ? model::ServiceAddress{parts->first, parts->second} : model::ServiceAddress();
 }
 

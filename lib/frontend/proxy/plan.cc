@@ -4,9 +4,9 @@
 
 #include "lib/foundation/base/go_number.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/url_parts.h"
 #include "lib/model/config/envoy_checks.h"
 #include "lib/model/mesh/intention.h"
-#include "lib/net/dial/url.h"
 
 namespace discovery::proxy {
 namespace {
@@ -31,7 +31,7 @@ Result<env::Endpoint> local_address(const model::ConnectProxy& proxy, const std:
     return port_or_socket(proxy.local_service_address,
                           proxy.local_service_socket_path.empty() ? proxy.local_service_port : 0,
                           proxy.local_service_socket_path);
-  const auto parts = health::split_host_port(configured);
+  const auto parts = base::split_host_port(configured);
   return parts.ok() ? port_or_socket(parts->first, parts->second, {}) : port_or_socket({}, 0, configured);
 }
 

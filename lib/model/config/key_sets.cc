@@ -7,6 +7,7 @@
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/go_number.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/url_parts.h"
 #include "lib/foundation/hcl/hcl.h"
 #include "lib/model/config/field_checks.h"
 
@@ -73,20 +74,16 @@ Status check_remote_keys(const Part& remote) {
 }  // namespace
 
 std::optional<KeyServer> key_server(std::string_view uri) {
-  const std::size_t separator = uri.find("://");
-  const std::string scheme = base::to_lower(uri.substr(0, separator));
-  if (separator == std::string_view::npos || (scheme != "http" && scheme != "https")) return std::nullopt;
-  uri.remove_prefix(separator + 3);
-  KeyServer server{scheme == "https", uri.substr(0, uri.find_first_of("/?#")), scheme == "https" ? 443 : 80};
-  std::string_view& host = server.host;
-  if (const std::size_t colon = host.rfind(':'); colon != std::string_view::npos && !host.ends_with(']')) {
-    const Result<std::int64_t> port = base::parse_go_int(host.substr(colon + 1));
+  const base::UrlParts url = base::split_url(uri);
+  const std::string scheme = base::to_lower(url.scheme.value_or(""));
+  const base::AddressParts address = base::split_address(url.address);
+  if ((scheme != "http" && scheme != "https") || url.user_info || address.host.empty()) return std::nullopt;
+  KeyServer server{scheme == "https", address.host, scheme == "https" ? 443 : 80};
+  if (address.port) {
+    const Result<std::int64_t> port = base::parse_go_int(*address.port);
     if (!port || *port < 1 || *port > UINT16_MAX) return std::nullopt;
     server.port = *port;
-    host = host.substr(0, colon);
   }
-  if (host.starts_with('[') && host.ends_with(']')) host = host.substr(1, host.size() - 2);
-  if (host.empty() || host.find('@') != std::string_view::npos) return std::nullopt;
   return server;
 }
 

@@ -28,11 +28,8 @@ Result<Url> parse_url(std::string_view text);
 /// What a redirection from `base` to `location` leads to (RFC 3986, section 5.2). kInvalidArgument. Pure.
 Result<Url> resolve_url(const Url& base, std::string_view location);
 
-/// Splits "host:port" or "[host]:port". kInvalidArgument with the texts of Go's net package. Pure.
-Result<std::pair<std::string, std::uint16_t>> split_host_port(std::string_view text);
-
-/// The same, but the port may also be a service name of `protocol`, "tcp" or "udp". Blocks: for a name, as
-/// env::service_port().
+/// As base::split_host_port(), but the port may also be a service name of `protocol`, "tcp" or "udp". Blocks:
+/// for a name, as env::service_port().
 Result<std::pair<std::string, std::uint16_t>> split_host_service(std::string_view text, const char* protocol);
 
 }  // namespace discovery::health

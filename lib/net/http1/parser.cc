@@ -15,6 +15,7 @@
 #include <discovery/version.h>
 
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/url_parts.h"
 
 namespace discovery::http1 {
 namespace {
@@ -189,20 +190,16 @@ bool is_well_escaped(std::string_view target) noexcept {
 
 /// Brings the target into origin form (RFC 9112, section 3.2), or "*".
 bool normalise_target(Request& request) noexcept {
-  constexpr std::string_view kSchemeEnd = "://";
   if (request.target == "*") return true;
   if (!request.target.starts_with('/')) {
-    const std::size_t scheme = request.target.find(kSchemeEnd);
-    if (scheme == std::string_view::npos || scheme == 0) return false;
-    const std::string_view rest = request.target.substr(scheme + kSchemeEnd.size());
-    const std::size_t path = rest.find_first_of("/?#");
-    const std::string_view authority = rest.substr(0, path);
-    request.host = authority.substr(authority.rfind('@') + 1);  // npos + 1 is 0
+    const base::UrlParts url = base::split_url(request.target);
+    if (url.scheme.value_or("").empty()) return false;
+    request.host = url.address;
     if (request.host.empty()) return false;
-    if (path == std::string_view::npos) {
+    if (url.target.empty()) {
       request.target = "/";
-    } else if (rest[path] == '/') {
-      request.target = rest.substr(path);
+    } else if (url.target.starts_with('/')) {
+      request.target = url.target;
     } else {
       return false;  // a query without a path: no view can give it one
     }

@@ -7,6 +7,7 @@
 #include "lib/foundation/base/go_number.h"
 #include "lib/foundation/base/ip_address.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/url_parts.h"
 
 namespace discovery::http1 {
 namespace {
@@ -33,14 +34,10 @@ bool in_network(const IpAddress& address, std::string_view cidr) {
 
 /// Splits "host", "host:port", "[v6]", "[v6]:port" or a bare IPv6 address.
 std::pair<std::string_view, std::string_view> split_optional_port(std::string_view text) {
-  if (text.starts_with('[')) {
-    if (text.ends_with(']')) return {text.substr(1, text.size() - 2), {}};
-    const std::size_t close = text.find("]:");
-    if (close == std::string_view::npos) return {};
-    return {text.substr(1, close - 1), text.substr(close + 2)};
-  }
-  if (std::count(text.begin(), text.end(), ':') != 1) return {text, {}};
-  return {text.substr(0, text.find(':')), text.substr(text.find(':') + 1)};
+  const base::AddressParts address = base::split_address(text);
+  if (address.has_stray_bracket()) return {};
+  if (address.has_extra_colons()) return {text, {}};
+  return {address.host, address.port.value_or("")};
 }
 
 bool entry_matches(std::string_view entry, std::string_view host, const std::optional<IpAddress>& address,
@@ -67,12 +64,13 @@ bool bypasses_proxy(const std::string& no_proxy, const std::string& host, std::u
 
 Result<std::optional<Proxy>> parse_proxy(const std::string& variable, std::string_view url) {
   Proxy proxy;
-  if (const std::size_t end = url.find("://"); end != std::string_view::npos) {
-    proxy.tls = base::equal_ignoring_case(url.substr(0, end), "https");
-    if (!proxy.tls && !base::equal_ignoring_case(url.substr(0, end), "http"))
+  if (const base::UrlParts parts = base::split_url(url); parts.scheme) {
+    proxy.tls = base::equal_ignoring_case(*parts.scheme, "https");
+    if (!proxy.tls && !base::equal_ignoring_case(*parts.scheme, "http"))
       return invalid_argument(variable + ": only http and https proxies are supported");
-    url.remove_prefix(end + 3);
+    url = parts.after_scheme;
   }
+  // The password may contain an unencoded slash.
   if (const std::size_t at = url.rfind('@'); at != std::string_view::npos) {
     std::string credentials = base::percent_decode(url.substr(0, at));
     if (credentials.find(':') == std::string::npos) credentials += ':';

@@ -11,11 +11,11 @@
 #include "lib/foundation/base/backoff.h"
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/url_parts.h"
 #include "lib/foundation/base/user_text.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/foundation/env/asio_env.h"
 #include "lib/model/mesh/spiffe.h"
-#include "lib/net/dial/url.h"
 #include "lib/net/tls/certificate.h"
 
 namespace discovery::node {
@@ -397,7 +397,7 @@ Result<rpc::Admission> ask_servers(env::AsioEnv& loop, const agent::Config& conf
   const auto dial = tls.dial(config.datacenter, AgentTls::kHandshakeTimeout, rpc::Protocol::kEnrolment);
   std::string why;
   for (const std::string& server : config.auto_config.server_addresses) {
-    auto where = health::split_host_port(server);
+    auto where = base::split_host_port(server);
     if (!where.ok()) where = std::pair(server, static_cast<std::uint16_t>(config.ports.server));
     const auto found =
         run_until<std::vector<std::string>>(loop, [&](auto done) { loop.resolve(where->first, done); });

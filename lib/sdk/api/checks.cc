@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "lib/foundation/base/url_parts.h"
 #include "lib/net/dial/url.h"
 
 namespace discovery::api {
@@ -28,7 +29,7 @@ Status validate_probe(const TtlCheck& probe) {
 /// For those whose target is "host:port".
 template <class Probe>
 Status validate_server(const char* what, const Probe& probe) {
-  if (const auto target = health::split_host_port(probe.address); !target.ok())
+  if (const auto target = base::split_host_port(probe.address); !target.ok())
     return invalid_argument(what + (": " + std::string(target.status().message())));
   return validate_times(probe.interval, probe.timeout);
 }

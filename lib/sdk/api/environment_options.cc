@@ -6,6 +6,7 @@
 #include <discovery/agent_options.h>
 
 #include "lib/foundation/base/go_number.h"
+#include "lib/foundation/base/url_parts.h"
 #include "lib/sdk/api/direct_backend.h"
 
 namespace discovery::inline v0 {
@@ -40,10 +41,10 @@ Result<AgentOptions> options_from_environment(const std::function<const char*(co
   options.tls.skip_verify = !verify;
 
   if (const std::string address = variable("CONSUL_HTTP_ADDR"); !address.empty() && selected.empty())
-    options.remote_urls = {address.find("://") == std::string::npos ? "http://" + address : address};
+    options.remote_urls = {base::split_url(address).scheme ? address : "http://" + address};
   for (std::string& url : options.remote_urls) {
     // Otherwise the scheme of the caller's own "host:port" follows AgentOptions::tls.
-    if (https && url.find("://") == std::string::npos) url.insert(0, "http://");
+    if (https && !base::split_url(url).scheme) url.insert(0, "http://");
     if (https && url.starts_with("http://")) url.insert(url.find(':'), "s");
     if (https && url.starts_with("unix://")) url.insert(0, "https+");
   }

@@ -9,6 +9,7 @@
 #include "lib/foundation/base/gunzip_stream.h"
 #include "lib/foundation/base/snapshot_tar.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/url_parts.h"
 #include "lib/foundation/env/computed_by.h"
 #include "lib/sdk/api/option_checks.h"
 
@@ -25,12 +26,11 @@ Result<remote::Options> to_remote(const AgentOptions& options) {
     const auto parsed = remote::parse_server_url(url);
     if (parsed.ok()) continue;
     // A mistyped etcd URL may hold a password.
-    const std::size_t scheme_end = url.find("://");
-    const std::string scheme = base::to_lower(url.substr(0, scheme_end));
-    if (scheme_end == std::string::npos || scheme.starts_with("http") || scheme == "unix")
+    const auto given = base::split_url(url).scheme;
+    const std::string scheme = base::to_lower(given.value_or(""));
+    if (!given || scheme.starts_with("http") || scheme == "unix")
       return bad_option("remote_urls", parsed.status().message());
-    return bad_option("remote_urls", "unsupported protocol scheme " +
-                                         base::go_quote(url.substr(0, scheme_end)) +
+    return bad_option("remote_urls", "unsupported protocol scheme " + base::go_quote(*given) +
                                          "; use http, https, unix, kubernetes, etcd, dns or file");
   }
   const Result<std::string> token = read_token(options);

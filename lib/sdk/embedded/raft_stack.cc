@@ -1,12 +1,12 @@
 #include "lib/sdk/embedded/raft_stack.h"
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 #include <utility>
 
 #include "lib/cluster/raft/host_parts.h"
 #include "lib/cluster/raft/tcp_transport.h"
+#include "lib/foundation/base/url_parts.h"
 
 namespace discovery::api {
 namespace {
@@ -21,13 +21,9 @@ raft::Server to_server(const RaftMember& member) {
 
 /// The port at the end of an address; nothing if there is none.
 std::optional<std::uint16_t> port_of(std::string_view address) {
-  const std::size_t colon = address.rfind(':');
-  std::uint16_t port = 0;
-  if (colon == std::string_view::npos || colon == 0) return std::nullopt;
-  const char* const end = address.data() + address.size();
-  const auto [read, error] = std::from_chars(address.data() + colon + 1, end, port);
-  if (error != std::errc() || read != end || port == 0) return std::nullopt;
-  return port;
+  const base::AddressParts parts = base::split_address(address);
+  const auto port = base::parse_port(parts.port.value_or(""));
+  return parts.host.empty() || port == 0 ? std::nullopt : port;
 }
 
 /// What is wrong with options, if something is.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "lib/foundation/base/url_parts.h"
 #include "lib/sdk/api/option_checks.h"
 
 namespace discovery::api {
@@ -55,9 +56,8 @@ void RaftTlsTransport::dial(const std::string& address, Opened done) {
 }
 
 void RaftTlsTransport::connect(const std::string& address, std::unique_ptr<env::Stream> stream, Opened done) {
-  std::string name =
-      credentials_.peer_name.empty() ? address.substr(0, address.rfind(':')) : credentials_.peer_name;
-  if (name.starts_with('[')) name = name.substr(1, name.size() - 2);
+  std::string name = credentials_.peer_name.empty() ? std::string(base::split_address(address).host)
+                                                    : credentials_.peer_name;
   const std::uint64_t number = ++last_handshake_;
   auto finish = [this, number, address, done = std::move(done)](Connected secured) mutable {
     const auto finished = outgoing_.extract(number);

@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "lib/foundation/base/encoding.h"
-#include "lib/foundation/base/go_number.h"
 #include "lib/foundation/base/ip_address.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/url_parts.h"
 
 namespace discovery::backends {
 namespace {
@@ -65,13 +65,14 @@ std::string BackendUrl::redacted() const {
 Result<BackendUrl> parse_backend_url(std::string_view text) {
   if (std::any_of(text.begin(), text.end(), [](unsigned char c) { return c < ' ' || c == 0x7F || c == '#'; }))
     return invalid_argument("a URL cannot contain control characters or '#'; percent-encode them");
-  const auto [scheme, rest] = cut_at(text, ':');
-  if (!rest.starts_with("//"))
+  const base::UrlParts parts = base::split_url(text);
+  if (!parts.scheme || parts.scheme->find(':') != std::string_view::npos)
     return invalid_argument("a URL starts with SCHEME://, as in file:///etc/services.d");
-  const auto [location, query] = cut_at(rest.substr(2), '?');
-  auto [authority, path] = cut_at(location, '/');
+  const std::string_view scheme = *parts.scheme;
+  const auto [location, query] = cut_at(parts.target, '?');
+  const std::string_view path = cut_at(location, '/').second;
   // Otherwise the beginning of such a password would be taken for a port, and be quoted.
-  if (!authority.empty() && rest.find('@', authority.size() + 2) != std::string_view::npos)
+  if ((parts.user_info || !parts.address.empty()) && parts.target.find('@') != std::string_view::npos)
     return invalid_argument("percent-encode '/', '?' and '@' in a password, and '@' in the path");
 
   // Otherwise a list of URLs would become one long prefix.
@@ -80,16 +81,15 @@ Result<BackendUrl> parse_backend_url(std::string_view text) {
         "percent-encode ',' and spaces in the path; several hosts go before it: HOST,HOST/PATH");
 
   BackendUrl url{.scheme = std::string(scheme), .path = base::percent_decode(path)};
-  if (const std::size_t at = authority.rfind('@'); at != std::string_view::npos) {
-    const auto [user, password] = cut_at(authority.substr(0, at), ':');
+  if (parts.user_info) {
+    const auto [user, password] = cut_at(*parts.user_info, ':');
     if (user.empty()) return invalid_argument("the user before '@' is empty");
     url.user = base::percent_decode(user);
     url.password = base::percent_decode(password);
-    authority.remove_prefix(at + 1);
   }
   if (url.path.find('\0') != std::string::npos) return invalid_argument("the path contains a zero byte");
-  if (!authority.empty()) {
-    for (const std::string_view host : base::split(authority, ',')) url.hosts.emplace_back(host);
+  if (!parts.address.empty()) {
+    for (const std::string_view host : base::split(parts.address, ',')) url.hosts.emplace_back(host);
   }
   for (const std::string& host : url.hosts) {
     // Not quoted: it may be USER:PASSWORD without the host.
@@ -122,25 +122,20 @@ std::string HostPort::to_string() const {
 }
 
 Result<HostPort> parse_host_port(std::string_view text, std::uint16_t default_port) {
-  const bool bracketed = text.starts_with('[');
-  const std::size_t end = std::min(text.find(bracketed ? ']' : ':'), text.size());
-  const std::string_view host = bracketed ? text.substr(1, end - 1) : text.substr(0, end);
-  const std::string_view port = text.substr(std::min(end + (bracketed ? 1 : 0), text.size()));
+  const base::AddressParts address = base::split_address(text);
+  const std::string_view host = address.host;
   const auto is_name_byte = [](char c) {
     const char lower = base::to_lower(c);
     return (lower >= 'a' && lower <= 'z') || base::is_digit(c) || c == '.' || c == '-' || c == '_';
   };
   const bool is_dotted_number =
       host.find('.') != host.npos && host.find_first_not_of("0123456789.") == host.npos;
-  const bool is_name =
-      !bracketed && !is_dotted_number && !host.empty() && std::all_of(host.begin(), host.end(), is_name_byte);
-  const bool is_host = is_name || ((!bracketed || end < text.size()) && base::is_ip_address(host));
-  const Result<std::uint64_t> number = port.empty()
-                                           ? std::uint64_t{default_port}
-                                           : base::parse_go_uint(port.starts_with(':') ? port.substr(1) : "");
-  if (!is_host || !number.ok() || *number > UINT16_MAX)
-    return invalid_argument(base::go_quote(text.substr(0, 100)) + " is not HOST:PORT");
-  return HostPort{std::string(host), static_cast<std::uint16_t>(*number)};
+  const bool is_name = !address.bracketed && !is_dotted_number && !host.empty() &&
+                       std::all_of(host.begin(), host.end(), is_name_byte);
+  const bool is_host = is_name || (!address.has_extra_colons() && base::is_ip_address(host));
+  const std::optional<std::uint16_t> port = address.port ? base::parse_port(*address.port) : default_port;
+  if (!is_host || !port) return invalid_argument(base::go_quote(text.substr(0, 100)) + " is not HOST:PORT");
+  return HostPort{std::string(host), *port};
 }
 
 Result<Family> family_of(const BackendUrl& url) {
