@@ -1,7 +1,6 @@
 #include "lib/model/catalog/instance_views.h"
 
 #include <algorithm>
-#include <atomic>
 #include <string_view>
 #include <unordered_map>
 #include <utility>
@@ -50,25 +49,6 @@ class InstancePool {
 };
 
 }  // namespace
-
-/// Holds the view that was released last.
-struct InstanceViews::Released {
-  struct View {
-    Instances instances;
-    std::uint64_t version;
-  };
-
-  Released() = default;
-  Released(const Released&) = delete;
-  Released& operator=(const Released&) = delete;
-  ~Released() { exchange(nullptr); }
-
-  std::unique_ptr<View> exchange(std::unique_ptr<View> view) {
-    return std::unique_ptr<View>(slot.exchange(view.release(), std::memory_order_acq_rel));
-  }
-
-  std::atomic<View*> slot = nullptr;
-};
 
 std::shared_ptr<const Instances> InstanceViews::next(const CheckServiceNodes& rows, const Convert& convert) {
   const std::optional<HealthEdits> change = find_edits(rows_, rows);
@@ -133,7 +113,7 @@ Instances InstanceViews::convert_all(const CheckServiceNodes& rows, const Conver
 }
 
 Instances InstanceViews::copy_of_view() {
-  const std::unique_ptr<Released::View> old = released_ ? released_->exchange(nullptr) : nullptr;
+  const std::unique_ptr<View> old = released_.take();
   if (!old || version_ - old->version > steps_.size()) return *view_;
   for (std::size_t at = steps_.size() - (version_ - old->version); at < steps_.size(); ++at)
     splice(old->instances, steps_[at].edits, steps_[at].inserted);
@@ -144,16 +124,11 @@ void InstanceViews::publish(Instances instances) {
   ++version_;
   if (instances.size() < kMinReusedInstances) {
     steps_.clear();
-    released_.reset();
+    released_ = {};
     view_ = std::make_shared<const Instances>(std::move(instances));
     return;
   }
-  if (!released_) released_ = std::make_shared<Released>();
-  const auto release = [weak = std::weak_ptr(released_)](Released::View* view) {
-    std::unique_ptr<Released::View> owned(view);
-    if (const std::shared_ptr<Released> released = weak.lock()) released->exchange(std::move(owned));
-  };
-  const std::shared_ptr<Released::View> view(new Released::View{std::move(instances), version_}, release);
+  const std::shared_ptr<View> view = released_.share({std::move(instances), version_});
   view_ = std::shared_ptr<const Instances>(view, &view->instances);
 }
 

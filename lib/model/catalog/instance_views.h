@@ -9,6 +9,7 @@
 
 #include <discovery/instance.h>
 
+#include "lib/foundation/base/recycler.h"
 #include "lib/model/list_edit.h"
 
 namespace discovery::model {
@@ -36,7 +37,10 @@ class InstanceViews {
     std::vector<ListEdit> edits{};
     Instances inserted{};
   };
-  struct Released;
+  struct View {
+    Instances instances;
+    std::uint64_t version;
+  };
 
   Step convert_edits(const HealthEdits& change, const Convert& convert);
   Instances convert_all(const CheckServiceNodes& rows, const Convert& convert);
@@ -48,7 +52,7 @@ class InstanceViews {
   std::shared_ptr<const Instances> view_ = std::make_shared<const Instances>();
   std::uint64_t version_ = 0;  ///< of `view_`
   std::vector<Step> steps_;    ///< the last one leads to `view_`
-  std::shared_ptr<Released> released_;
+  base::Recycler<View> released_;
 };
 
 }  // namespace discovery::model

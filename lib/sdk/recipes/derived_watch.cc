@@ -2,8 +2,8 @@
 
 #include <chrono>
 
+#include "lib/foundation/base/thrown.h"
 #include "lib/sdk/api/watch_source.h"
-#include "lib/sdk/recipes/thrown.h"
 
 namespace discovery::recipes {
 namespace {
@@ -123,7 +123,7 @@ void DerivedWatch::advance() {
         try {
           *derived = self->derive_(value, node);
         } catch (...) {
-          *derived = thrown_by("computing a view");
+          *derived = base::thrown_by("computing a view");
         }
       },
       [self, derived, meta = input_->meta] {

@@ -3,9 +3,9 @@
 
 #include <discovery/live_config.h>
 
+#include "lib/foundation/base/thrown.h"
 #include "lib/sdk/api/handle_access.h"
 #include "lib/sdk/recipes/derived_watch.h"
-#include "lib/sdk/recipes/thrown.h"
 
 namespace discovery::inline v0::detail {
 namespace {
@@ -25,7 +25,7 @@ class ConfigParser {
     try {
       result_ = parse_(*content_);
     } catch (...) {
-      result_ = recipes::thrown_by("the parse function");
+      result_ = base::thrown_by("the parse function");
     }
     if (!result_.ok())
       result_ =

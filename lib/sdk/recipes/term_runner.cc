@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "lib/foundation/base/signal_mask.h"
+#include "lib/foundation/base/thrown.h"
 #include "lib/sdk/api/host_callback.h"
-#include "lib/sdk/recipes/thrown.h"
 
 namespace discovery::recipes {
 namespace {
@@ -65,7 +65,7 @@ class ThreadRunner final : public TermRunner, public std::enable_shared_from_thi
       try {
         if (term.alive()) self->work_(term);
       } catch (...) {
-        status = thrown_by(kLeaderFunction);
+        status = base::thrown_by(kLeaderFunction);
       }
       lock.lock();
       self->running_ = false;
@@ -123,7 +123,7 @@ class ExecutorRunner final : public TermRunner, public std::enable_shared_from_t
         self->on_ended(result.status(), owner);
       }});
     } catch (...) {
-      on_ended(thrown_by(kLeaderFunction), owner);
+      on_ended(base::thrown_by(kLeaderFunction), owner);
     }
   }
 

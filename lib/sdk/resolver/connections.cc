@@ -9,7 +9,7 @@
 #include <discovery/connections.h>
 
 #include "lib/foundation/base/fork_mark.h"
-#include "lib/sdk/resolver/thrown.h"
+#include "lib/foundation/base/thrown.h"
 
 namespace discovery::inline v0::detail {
 
@@ -93,7 +93,7 @@ Result<std::shared_ptr<void>> ConnectionTable::get(const Instance& instance) con
     if (!opened.ok()) return opened;
     made = *std::move(opened);
   } catch (...) {
-    return resolver::thrown();
+    return base::thrown();
   }
   if (!made) return Status(Code::kInternal, "Connections: open returned null");
   const std::lock_guard lock(state_->mutex);

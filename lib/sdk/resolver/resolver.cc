@@ -14,8 +14,8 @@
 #include "lib/foundation/balance/retry_budget.h"
 #include "lib/foundation/balance/standby.h"
 #include "lib/foundation/base/fork_mark.h"
+#include "lib/foundation/base/thrown.h"
 #include "lib/foundation/env/random.h"
-#include "lib/sdk/resolver/thrown.h"
 #include "lib/sdk/resolver/timer_threads.h"
 
 namespace discovery::inline v0 {
@@ -151,7 +151,7 @@ struct Resolver::Lease::Owner {
     try {
       view = tier.source();
     } catch (...) {
-      return resolver::thrown();
+      return base::thrown();
     }
     const Duration began = now();
     const std::lock_guard lock(mutex);
@@ -414,7 +414,7 @@ Status Resolver::run(const Attempt& attempt, const Routing& routing) {
     try {
       last = attempt(*picked->pick.instance, journey.left());
     } catch (...) {
-      last = resolver::thrown();
+      last = base::thrown();
     }
     owner_->done(*picked, last);
     if (!journey.goes_on(last.code())) break;
@@ -499,7 +499,7 @@ struct Resolver::AsyncCall : std::enable_shared_from_this<AsyncCall> {
         self->ended(index, std::move(status), std::move(value));
       });
     } catch (...) {
-      ended(index, resolver::thrown(), nullptr);
+      ended(index, base::thrown(), nullptr);
     }
     if (!hedge_delay) return;
     // Without a timer, the call continues unhedged.

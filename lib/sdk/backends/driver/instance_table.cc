@@ -20,6 +20,27 @@ bool identity_less(const InstancePtr& a, const InstancePtr& b) {
 
 bool same_instance(const InstancePtr& a, const InstancePtr& b) { return a == b || *a == *b; }
 
+/// A plain copy and its destruction touch the reference count of every instance, with a cache miss each. This
+/// takes over the references of `released`, an earlier version of the list, if there is one.
+Instances copy_list(const Instances& list, std::unique_ptr<Instances> released) {
+  constexpr std::ptrdiff_t kLookAhead = 16;  // the longest run of removed instances that is skipped
+  Instances old = released ? std::move(*released) : Instances();
+  Instances copy;
+  copy.reserve(list.size() + kMaxEdits);
+  auto next = old.begin();
+  for (const auto& instance : list) {
+    const auto limit = next + std::min(kLookAhead, old.end() - next);
+    const auto same = std::find(next, limit, instance);
+    if (same == limit) {
+      copy.push_back(instance);
+      continue;
+    }
+    copy.push_back(std::move(*same));
+    next = same + 1;
+  }
+  return copy;
+}
+
 }  // namespace
 
 InstancePtr InstanceTable::healthiest(std::span<const InstancePtr> duplicates) {
@@ -144,7 +165,8 @@ InstancePtr InstanceTable::visible(std::span<const InstancePtr> duplicates) cons
 
 void InstanceTable::prepare_draft() {
   if (!draft_)
-    draft_ = latest_.value ? lists_.copy(*latest_.value, kMaxEdits) : std::make_shared<Instances>();
+    draft_ = latest_.value ? lists_.share(copy_list(*latest_.value, lists_.take()))
+                           : std::make_shared<Instances>();
 }
 
 void InstanceTable::commit(Index index, const Status& stale) {

@@ -9,8 +9,8 @@
 #include <string_view>
 
 #include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/base/recycler.h"
 #include "lib/sdk/backends/driver/driver.h"
-#include "lib/sdk/backends/driver/list_recycler.h"
 
 namespace discovery::backends {
 
@@ -68,7 +68,7 @@ class InstanceTable {
   Instances all_;                     // of all records, sorted by identity
   std::shared_ptr<Instances> draft_;  // the next snapshot's list; null until it is copied
   bool draft_changed_ = false;
-  ListRecycler lists_;
+  base::Recycler<Instances> lists_;
   Snapshot<Instances> latest_;
   bool due_ = false;  // a commit waits for the timer
   Duration next_emit_{};
