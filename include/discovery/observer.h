@@ -1,0 +1,44 @@
+#pragma once
+
+/// \file
+/// Observer, which follows calls and changes of state for traces, logs and metrics.
+
+#include <cstdint>
+#include <string>
+
+#include <discovery/export.h>
+#include <discovery/status.h>
+
+namespace discovery::inline v0 {
+
+/// Something that the library noticed or did in the background.
+struct StateChange {
+  enum class Kind : std::uint8_t {
+    kInstanceEjected,   ///< a balancer stopped using an instance
+    kInstanceRestored,  ///< it uses the instance again
+    kDisconnected,      ///< the remote agent or registry cannot be reached
+    kConnected,         ///< it has been reached
+    kWatchFailed,       ///< a watch has an error, and its view is stale
+    kWatchRecovered,    ///< its view is current again
+    kRenewalFailed,     ///< a registration or session could not be renewed
+    kRenewalRecovered,  ///< it has been renewed again
+    kTermStarted,       ///< this program became the leader
+    kTermEnded,         ///< it is the leader no longer
+  };
+
+  Kind kind = Kind::kInstanceEjected;
+  std::string subject{};  ///< the instance, address, service, session or key
+  Status cause{};         ///< ok if nothing has failed
+};
+
+/// Override the functions that you need. Exceptions are ignored, and no lock of the library is held.
+///
+/// Threads: the functions may run on several threads at once.
+class DISCOVERY_EXPORT Observer {
+ public:
+  virtual ~Observer() = default;
+
+  virtual void state_changed(const StateChange& /*change*/) {}
+};
+
+}  // namespace discovery::inline v0
