@@ -116,7 +116,7 @@ def dig(agent, name):
 
 
 def command(agent, words, *flags):
-    return subprocess.run([DAEMON, *words.split(), f"-http-addr={agent.address}:{agent.http}", *flags],
+    return subprocess.run([DAEMON, *words.split(), f"-http-addr={agent.address}:{agent.port}", *flags],
                           capture_output=True, text=True, check=False)
 
 

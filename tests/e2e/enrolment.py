@@ -84,7 +84,7 @@ def check_oidc(root, agent, provider, token):
     eventually("all servers have told their level", lambda: agent.ask("PUT", f"/v1/acl/auth-method?token={token}", json.dumps(method))[0] == 200)
     agent.ask("PUT", f"/v1/acl/binding-rule?token={token}", json.dumps({"AuthMethod": "sso", "BindType": "service", "BindName": "${value.name}"}))
     with subprocess.Popen([DAEMON, "login", "-type=oidc", "-method=sso", f"-oidc-callback-listen-addr={at}", f"-token-sink-file={root}/ada",
-                           f"-http-addr={agent.address}:{agent.http}"], stdout=subprocess.PIPE, text=True) as login:
+                           f"-http-addr={agent.address}:{agent.port}"], stdout=subprocess.PIPE, text=True) as login:
         try:
             browser = urllib.request.build_opener(urllib.request.ProxyHandler({}))
             browser.open(next(line.strip() for line in login.stdout if "http" in line), timeout=PATIENCE).read()

@@ -65,7 +65,7 @@ class Instance:
         passwords["superuser"]["username"] = "postgres"
         return {
             "scope": SCOPE, "name": self.name, "restapi": self._address(self.rest_port),
-            "consul": {"host": f"{agent.address}:{agent.http}", "register_service": True, "service_check_interval": "1s"},
+            "consul": {"host": f"{agent.address}:{agent.port}", "register_service": True, "service_check_interval": "1s"},
             "bootstrap": {"dcs": {**TIMES, "postgresql": {"use_pg_rewind": True, "parameters": parameters}},
                           "initdb": [{"encoding": "UTF8"}, "no-sync", {"auth": "trust"}],
                           "pg_hba": ["host all all 127.0.0.1/32 trust", "host replication all 127.0.0.1/32 trust",

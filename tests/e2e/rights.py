@@ -55,7 +55,7 @@ def not_in_the_table():
 
 
 def ask(agent, token, method, path, body="", headers=None):
-    connection = connect(agent.address, agent.http)
+    connection = connect(agent.address, agent.port)
     connection.request(method, path, body, {"X-Consul-Token": token, **(headers or {})})
     answer = connection.getresponse()
     text = b""
@@ -184,7 +184,7 @@ def check_teaching(visit):
 
     generous = visit.root("PUT", "/v1/acl/token", {"Policies": [{"Name": "global-management"}]})
     expect("no token deletes itself", "not permitted" in ask(agent, generous["SecretID"], "DELETE", "/v1/acl/token/" + generous["AccessorID"])[1])
-    with subprocess.Popen([DAEMON, "acl", "learn", "-duration=2s", f"-accessor-id={generous['AccessorID']}", f"-http-addr={agent.address}:{agent.http}"],
+    with subprocess.Popen([DAEMON, "acl", "learn", "-duration=2s", f"-accessor-id={generous['AccessorID']}", f"-http-addr={agent.address}:{agent.port}"],
                           env={"CONSUL_HTTP_TOKEN": ROOT}, stdout=subprocess.PIPE, text=True) as learning:
         while learning.poll() is None:
             for method, path in (("PUT", "kv/app/a"), ("GET", "kv/app/b"), ("GET", "kv/app/?recurse"), ("GET", "agent/self")):
@@ -422,7 +422,7 @@ def check_attacks(visit):
             expect("a check carries no token", not re.search(f"{ROOT}|{owner}", line.recv(4096).decode()))
             line.sendall(f"HTTP/1.1 302 Found\r\nLocation: {inner_url}\r\nContent-Length: 0\r\n\r\n".encode())
             expect("nor follows where it was told not to", "302" in output() and not select.select([inner], [], [], 0)[0])
-    for url, said in ((f"http://{agent.address}:{agent.http}/v1/kv/hidden", "403"), ("file:///etc/passwd", "unsupported protocol")):
+    for url, said in ((f"http://{agent.address}:{agent.port}/v1/kv/hidden", "403"), ("file:///etc/passwd", "unsupported protocol")):
         visit.root("PUT", "/v1/agent/service/deregister/probe")
         register(owner, HTTP=url)
         expect(f"a check reads nothing from {url}: {output()}", said in output())

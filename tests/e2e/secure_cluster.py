@@ -107,7 +107,7 @@ def check(root, agents, ports, https):
         expect(f"s{agent.number} conceals", agent.ask("PUT", "/v1/agent/check/register?token=" + token, '{"Name": "c", "TTL": "1h"}')[0] == 200
                and agent.ask("PUT", "/v1/agent/check/pass/c")[0] == 404)
     for verb in ["save"] * 20 + ["restore"]:  # the client's farewell comes with its request or behind it, as it happens
-        run(root, "snapshot", verb, f"-http-addr={client.address}:{client.http}", "-token-file=management.token", "state.snap")
+        run(root, "snapshot", verb, f"-http-addr={client.address}:{client.port}", "-token-file=management.token", "state.snap")
     check_port(root, agents[0], ports[2])
     check_https(root, agents[0], https, token)
     expect("no log has the token", not any(token in pathlib.Path(agent.log).read_text(encoding="utf-8") for agent in agents))

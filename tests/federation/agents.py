@@ -9,9 +9,10 @@ import pathlib
 import socket
 import struct
 
+from harness.agent import BaseAgent
 from harness.check import Failure, Run, difference, until
 from harness.cluster import run_scenarios
-from harness.network import NO_REPLY, Bridge, request
+from harness.network import Bridge
 from harness.process import Supervised
 
 SUBNET = "10.77.0."
@@ -39,15 +40,7 @@ def agree(agents, what, probe, within=20.0):
 Answer = collections.namedtuple("Answer", "value index")
 
 
-class Refused(Failure):
-    """An answer with another status than 200."""
-
-    def __init__(self, request, status, text):
-        super().__init__(f"{request}: status {status} {' '.join(text.split())[:300]}")
-        self.status = status
-
-
-class Agent(Supervised):
+class Agent(BaseAgent, Supervised):
     """One agent in its own network. `join` is the one agent it knows; `bootstrap` makes it found a cluster of three."""
 
     programs = {}  # path by role: "real" and "other"
@@ -58,6 +51,7 @@ class Agent(Supervised):
     def __init__(self, role, join=None, server=False, bootstrap=False):
         Agent.made += 1
         self.name, self.address = f"{role}-{Agent.made - Agent.made_before}", f"{SUBNET}{Agent.made}"
+        self.api = self.address
         network, home = f"net{Agent.made}", Run.folder / self.name
         home.mkdir()
         self.data = home / "data"
@@ -86,22 +80,11 @@ class Agent(Supervised):
         self.stop()
 
     def call(self, method, path, body=None, timeout=10.0, token=None):
-        what = f"{method} {path} at {self.name}"
-        try:
-            reply = request(self.address, method, path, body, token and {"X-Consul-Token": token}, timeout=timeout)
-        except NO_REPLY as problem:
-            raise Failure(f"{what}: {type(problem).__name__} {problem}") from None
-        if reply.status == 501:  # says the program itself, so there is no use in asking again
-            raise NotImplementedError(what)
-        if reply.status != 200:
-            raise Refused(what, reply.status, reply.text)
+        reply = self.succeed(method, path, body, token=token, timeout=timeout)
         return Answer(reply.value, int(reply.headers["X-Consul-Index"] or 0))
 
-    def get(self, path, **options):
-        return self.call("GET", path, **options).value
-
-    def put(self, path, body=None, **options):
-        return self.call("PUT", path, body, **options).value
+    def value(self, method, path, body=None, **options):
+        return self.call(method, path, body, **options).value
 
     def dns(self, name, record="A"):
         """Sorted addresses (A) or ports (SRV)."""

@@ -8,7 +8,8 @@ import re
 import time
 import uuid
 
-from agents import GOSSIP, Agent, Refused, all_vote, everywhere, instances, make_leader
+from agents import GOSSIP, Agent, all_vote, everywhere, instances, make_leader
+from harness.agent import Refused
 from harness.check import Failure, Run, expect, step, until
 from harness.process import run
 

@@ -1,12 +1,12 @@
-"""Single agents on free ports of loopback."""
+"""The base class of all agents, and single agents on free ports of loopback."""
 
 import json
 import os
 import pathlib
 import sys
 
-from .check import PATIENCE, eventually
-from .network import attempt, connect, exchange, free_ports, request
+from .check import PATIENCE, Failure, eventually
+from .network import NO_REPLY, attempt, connect, exchange, free_ports, request
 from .process import Piped, Process
 
 ROOT = str(pathlib.Path(__file__).resolve().parents[2])
@@ -29,7 +29,57 @@ def _as_json(body):
     return None if body is None else json.dumps(body)
 
 
-class Agent(Process):
+class Refused(Failure, OSError):
+    """A response with another status than 200."""
+
+    def __init__(self, what, status, text):
+        super().__init__(f"{what}: status {status} {' '.join(text.split())[:300]}")
+        self.status = status
+
+
+class Unreachable(Failure, OSError):
+    """A request that got no response."""
+
+
+class BaseAgent(Process):
+    """An agent's process and its HTTP API, at `api` and `port`. Subclasses decide how it is configured and started."""
+
+    api, port, token, timeout = "127.0.0.1", 8500, "", PATIENCE
+
+    def connect(self):
+        return connect(self.api, self.port)
+
+    def send(self, method, path, body=None, headers=None, token=None, timeout=None):
+        """The Reply, on a new connection. The body is sent as by exchange(). An empty `token` sends none."""
+        token = self.token if token is None else token
+        headers = {**({"X-Consul-Token": token} if token else {}), **(headers or {})}
+        try:
+            return request(self.api, method, path, body, headers, port=self.port, timeout=timeout or self.timeout)
+        except NO_REPLY as problem:
+            raise Unreachable(f"{method} {path[:200]} at {self.name}: {problem!r}") from None
+
+    def succeed(self, method, path, body=None, **options):
+        """Like send(), but raises unless the status is 200."""
+        reply = self.send(method, path, body, **options)
+        what = f"{method} {path} at {self.name}"
+        if reply.status == 501:  # not a Failure, which until() would retry
+            raise NotImplementedError(what)
+        if reply.status != 200:
+            raise Refused(what, reply.status, reply.text)
+        return reply
+
+    def value(self, method, path, body=None, **options):
+        """The parsed response to a request that must succeed. Any body is sent as JSON."""
+        return json.loads(self.succeed(method, path, _as_json(body), **options).body or "null")
+
+    def get(self, path, **options):
+        return self.value("GET", path, **options)
+
+    def put(self, path, body=None, **options):
+        return self.value("PUT", path, body, **options)
+
+
+class Agent(BaseAgent):
     """One life of an agent, which answers once this is made. `log` is an open file. Ports that are not given are free ones."""
 
     def __init__(self, arguments, log, program=DAEMON, bind=("-bind=127.0.0.1",), **ports):
@@ -42,9 +92,6 @@ class Agent(Process):
         self.require_running()
         return attempt("127.0.0.1", "GET", "/v1/agent/self", port=self.port).status in (200, 403)
 
-    def connect(self):
-        return connect("127.0.0.1", self.port)
-
     @staticmethod
     def request(connection, method, path, body=None):
         """(status, bytes). Any body is sent as JSON."""
@@ -52,21 +99,13 @@ class Agent(Process):
 
     def ask(self, method, path, body=None, headers=None):
         """The Reply, on a connection of its own. Any body is sent as JSON."""
-        return request("127.0.0.1", method, path, _as_json(body), headers, port=self.port)
-
-    def put(self, path, body=None):
-        reply = self.ask("PUT", path, body)
-        if reply.status != 200:
-            raise OSError(f"PUT {path}: {reply.status} {reply.text}")
-
-    def get(self, path):
-        return json.loads(self.ask("GET", path).body)
+        return self.send(method, path, _as_json(body), headers)
 
     def end(self, sig):
         return self.kill(sig, PATIENCE)
 
 
-class ConfiguredAgent(Piped):
+class ConfiguredAgent(BaseAgent, Piped):
     """A server with its data and one configuration file in `folder`, for tests of what it logs. It serves once this is made.
     Without a `level` the file says what is logged."""
 
@@ -85,7 +124,7 @@ class ConfiguredAgent(Piped):
 
     def request(self, method, path, body=None, headers=None):
         """(status, text). Any body is sent as JSON."""
-        reply = request("127.0.0.1", method, path, _as_json(body), headers, port=self.port)
+        reply = self.send(method, path, _as_json(body), headers)
         return reply.status, reply.text
 
     def end(self):

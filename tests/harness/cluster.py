@@ -9,7 +9,7 @@ import tempfile
 import threading
 import time
 
-from .agent import DAEMON, PORT_NAMES, port_flags
+from .agent import DAEMON, PORT_NAMES, BaseAgent, port_flags
 from .check import PATIENCE, GiveUp, Run, eventually, step, workspace
 from .network import attempt, enter_new_network, enter_own_namespaces
 from .process import Process
@@ -19,13 +19,13 @@ from .process import Process
 ADDRESSES = ("127.0.0.2", "127.0.0.3", "127.0.0.4", "127.0.0.5", "127.0.0.6")
 
 
-class Server(Process):
+class Server(BaseAgent):
     """An agent, by its number: a server of the cluster, unless it has a `role` of its own. `ports` follow PORT_NAMES."""
 
     def __init__(self, folder, number, ports, role=None):
         self.number, self.address, name = number, ADDRESSES[number], f"s{number}"
         ports = dict(zip(PORT_NAMES, ports, strict=True), grpc_tls=8503)
-        self.http, self.dns = ports["http"], ports["dns"]
+        self.api, self.port, self.dns = self.address, ports["http"], ports["dns"]
         others = [f"-retry-join={address}:{ports['serf_lan']}" for address in ADDRESSES[:3] if address != self.address]
         flags = [*agent_flags(name, self.address, f"{folder}/{name}"), *port_flags(ports)]
         super().__init__(name, [DAEMON, "agent", *flags, *(role or ["-server", "-bootstrap-expect=3", *others])],
@@ -33,7 +33,7 @@ class Server(Process):
 
     def ask(self, method, path, body=None, timeout=PATIENCE):
         """(status, headers, text); status 0 if there is no answer."""
-        reply = attempt(self.address, method, path, body, port=self.http, timeout=timeout)
+        reply = attempt(self.address, method, path, body, port=self.port, timeout=timeout)
         return reply.status, reply.headers, reply.text
 
     def read(self, path):

@@ -19,7 +19,7 @@ import threading
 import time
 
 from . import check
-from .agent import ROOT
+from .agent import ROOT, BaseAgent
 from .check import Failure, expect, step, until
 from .cluster import run_scenarios
 from .network import NO_REPLY, exchange
@@ -114,7 +114,7 @@ def write(name, text):
 # ---------------------------------------------------------------- programs
 
 
-class Agent(Supervised):
+class Agent(BaseAgent, Supervised):
     """A server that is a cluster by itself, or a client agent of `server`. The first has the default addresses."""
 
     MASTER = "00000000-0000-4000-8000-000000000001"
@@ -146,24 +146,7 @@ class Agent(Supervised):
             until("the first token", lambda: bool(self.get("/v1/acl/token/self")))
 
     def call(self, method, path, body=None, token=None):
-        token = self.token if token is None else token
-        reply = ask((self.api, 8500), path, method, {"X-Consul-Token": token} if token else {},
-                    None if body is None else json.dumps(body), timeout=15)
-        if reply.status == 501:  # says the program itself, so there is no use in asking again
-            raise NotImplementedError(f"{method} {path}")
-        return reply
-
-    def value(self, method, path, body=None, token=None):
-        reply = self.call(method, path, body, token)
-        if reply.status != 200:
-            raise Failure(f"{method} {path} at {self.name}: {reply.status} {reply.body[:300]}")
-        return json.loads(reply.body or "null")
-
-    def get(self, path, **options):
-        return self.value("GET", path, **options)
-
-    def put(self, path, body=None, **options):
-        return self.value("PUT", path, body, **options)
+        return self.send(method, path, None if body is None else json.dumps(body), token=token)
 
     def configure(self, kind, name, **fields):
         self.put("/v1/config", {"Kind": kind, "Name": name, **fields})

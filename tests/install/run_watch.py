@@ -4,10 +4,8 @@
     tests/install/run_watch.py COMMAND...
 """
 
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
 from harness.agent import Agent
 from harness.cluster import run
 from harness.process import Piped

@@ -4,11 +4,9 @@
     tests/install/with_agent.py COMMAND...
 """
 
-import pathlib
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
 from harness.agent import Agent
 from harness.check import eventually, workspace
 

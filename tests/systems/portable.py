@@ -20,7 +20,6 @@ import subprocess
 import sys
 import threading
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1]))
 from harness.agent import ROOT
 from harness.check import Run, expect, run_cases
 from harness.cluster import SERVERS, agent_flags, call, healthy_leader, wait_for
