@@ -18,11 +18,11 @@ constexpr Duration kFullPause = std::chrono::milliseconds(100);
 constexpr std::size_t kMaxWaiting = 65536;
 constexpr Duration kShortestSilence = std::chrono::milliseconds(500);
 constexpr Duration kTimeForSurvivors = std::chrono::seconds(15);
+constexpr std::size_t kNoLimit = std::size_t{1} << 62;
 
 bool has_majority(const Configuration& members, const std::vector<std::string>& votes) {
   return members.quorum([&](const Server& server) { return std::ranges::count(votes, server.id) > 0; });
 }
-constexpr std::size_t kNoLimit = std::size_t{1} << 62;
 
 }  // namespace
 

@@ -451,7 +451,7 @@ class Core {
   std::string promised_to_;
   std::vector<std::string> votes_;
 
-  Index term_start_ = 0;  ///< the first entry of the own term
+  Index term_start_ = 0;  ///< the last of the entries that this leader appended on its election
   Time led_since_{}, heartbeat_at_ = kNever, commit_at_ = kNever;
   std::vector<Progress> followers_;
   std::optional<Transfer> transfer_;

@@ -19,9 +19,12 @@ void Core::lead() {
   has_lease_ = true;
   round_ = 0;
   output_.changed = true;
-  term_start_ = log_.last().index + 1;
   append(EntryType::kNoop, founding_identity());  // with it all that was there before becomes committed
   meet_members();
+  // Each founder writes the first entry by itself, so log matching does not show that they are equal.
+  if (log_.configuration_index() == 1 && !followers_.empty() && claim().id != 0)
+    append(EntryType::kConfiguration, encode(configuration()));
+  term_start_ = log_.last().index;
   send_heartbeats();
   for (const std::uint64_t id : std::exchange(own_reads_, {})) read(now_, id);
 }
@@ -274,9 +277,7 @@ Result<Index> Core::change(Time now, const Change& change) {
   if (!is_settled()) return Status(Code::kFailedPrecondition, "another membership change is in progress");
   const Result<Configuration> next = changed(configuration(), change);
   if (!next.ok()) return next.status();
-  // A move to the same address replicates the first configuration, which each founder has written by itself.
-  const bool replicates = change.kind == Change::Kind::kMove && log_.configuration_index() == 1;
-  if (*next == configuration() && !replicates) return log_.configuration_index();
+  if (*next == configuration()) return log_.configuration_index();
   append(EntryType::kConfiguration, encode(*next));
   meet_members();
   output_.changed = true;

@@ -21,7 +21,7 @@ std::string_view Node::obstacle() const noexcept {
            "recover "
            "with only the Consul servers in peers.json, then add this one with an empty raft directory";
   }
-  if (core_->leader().empty() && core_->log().last_before_recovery() != core_->log().last()) {
+  if (core_->leader().empty() && awaits_survivors()) {
     return "the recovery waits for the servers in peers.json. Start them all; if one is lost, restart the "
            "others with a peers.json without it";
   }

@@ -341,20 +341,6 @@ void Membership::settle_servers() {
     return step->kind == raft::Change::Kind::kAddNonVoter && !has_own_id ? add_unless_foreign(*step)
                                                                          : change(*step);
   }
-  // Each founder writes the first entry by itself, so Raft takes different ones for equal.
-  const auto disagrees = [&](const KnownServer& server) {
-    const auto listed = static_cast<std::size_t>(std::ranges::count(server.agent.members, '.'));
-    const auto is_listed = [&](const raft::Server& member) {
-      return gossip::lists_member(server.agent, member.id);
-    };
-    return listed > 1 && server.agent.cluster == parts_.neighbours.cluster_id() &&
-           (listed != cluster.servers.size() || !std::ranges::all_of(cluster.servers, is_listed));
-  };
-  if (parts_.log.node().core().log().configuration_index() == 1 && std::ranges::any_of(known, disagrees)) {
-    env_.log().write(Level::kWarn, "agent.server",
-                     "a server has bootstrapped with other members; replicating the leader's configuration");
-    return change({raft::Change::Kind::kMove, self, cluster.find(self)->address});
-  }
   if (const auto step = pruned_server(known)) return change(*step);
   if (const auto step = promotion()) return change(*step);
   if (now - looked_at_servers_ < kServerInterval || !parts_.autopilot.config().cleanup_dead_servers) return;

@@ -71,7 +71,8 @@ struct Place {
   Status fatal{};
   std::shared_ptr<SnapshotStore> snapshots{};  ///< null: files
   std::string directory = "/data/raft";
-  std::vector<Server> recover{};  ///< for the next start
+  std::vector<Server> founders{};  ///< empty: those of the world
+  std::vector<Server> recover{};   ///< for the next start
 };
 
 class World {
@@ -104,7 +105,7 @@ class World {
     options.address = address(at);
     options.recover = std::exchange(place.recover, {});
     options.skips_lost_indexes = place.snapshots == nullptr;
-    if (at < members_.size()) options.bootstrap = members_;
+    if (at < members_.size()) options.bootstrap = place.founders.empty() ? members_ : place.founders;
     options.snapshot_bytes = snapshot_bytes_;
     options.snapshots = place.snapshots;
     options.on_fatal = [&place](const Status& why) { place.fatal = why; };

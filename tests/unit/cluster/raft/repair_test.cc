@@ -137,6 +137,42 @@ TEST_CASE("A damaged server takes part in no recovery with others", "[raft][repa
   CHECK(world.agreed("precious "));
 }
 
+TEST_CASE("A server that is still catching up takes part in no recovery with others", "[raft][repair]") {
+  World world(3);
+  for (int i = 0; i < 30; ++i) world.write(std::string(20'000, 'x'));
+  const std::size_t leader = world.await_leader(), wiped = (leader + 1) % 3;
+  Place& place = world.places[wiped];
+  world.stop(wiped);
+  place.directory = "/data/empty";
+  REQUIRE(world.start(wiped).ok());
+  world.write("more");
+  REQUIRE(world.simulation.run_until([&] { return place.node->core().durable() > 1; }, 10s));
+  REQUIRE(place.node->core().durable() < world.places[leader].node->core().commit());
+  place.recover = place.node->core().configuration().servers;
+  for (std::size_t at = 0; at < 3; ++at) world.crash(at);
+  CHECK_THAT(world.start(wiped).message(), Catch::Contains("List only the server with the most data"));
+}
+
+TEST_CASE("A founder that was given other members gets the leader's", "[raft][repair]") {
+  World world(3);
+  const Configuration members = world.places[0].node->core().configuration();
+  Place& odd = world.places[2];
+  world.stop(2);
+  odd.directory = "/data/odd";
+  odd.founders = members.servers;
+  SECTION("another address") { odd.founders[0].address = World::address(7); }
+  SECTION("another server") { odd.founders.push_back({Server::kVoter, World::id(7), World::address(7)}); }
+  world.write("one");
+  REQUIRE(world.start(2).ok());
+  REQUIRE(world.agreed("one "));
+  CHECK(odd.node->core().configuration() == members);
+
+  world.simulation.run_for(1s);
+  world.stop(2);
+  REQUIRE(world.start(2).ok());
+  CHECK(odd.node->core().configuration() == members);
+}
+
 TEST_CASE("The index after a lost history rises with each use of one backup", "[raft][repair]") {
   const std::chrono::system_clock::time_point now(1'800'000'000s);
   const Index first = index_after_lost_history(200, now);
