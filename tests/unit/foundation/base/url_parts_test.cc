@@ -30,7 +30,7 @@ TEST_CASE("colons in brackets belong to the host") {
 }
 
 TEST_CASE("an address to connect to needs a valid port") {
-  CHECK(split_host_port(":65535").value() == std::pair<std::string, std::uint16_t>("127.0.0.1", 65535));
+  CHECK(*split_host_port(":65535") == std::pair<std::string, std::uint16_t>("127.0.0.1", 65535));
   for (const std::string text : {"a:", "a:0", "a:65536", "a:+1", "a:1 "})
     CHECK(split_host_port(text).status().message() == "address " + text + ": invalid port");
   CHECK(split_host_port("[::1]").status().message() == "address [::1]: missing port in address");
