@@ -8,19 +8,17 @@
 namespace discovery::base {
 
 /// The exception that is being handled, as kInternal. Call it in a catch block.
-inline Status thrown() {
+inline Status thrown(const std::string& prefix = {}) {
   try {
     throw;
   } catch (const std::exception& error) {
-    return {Code::kInternal, std::string("exception: ") + error.what()};
+    return {Code::kInternal, prefix + "exception: " + error.what()};
   } catch (...) {
-    return {Code::kInternal, "exception: of an unknown type"};
+    return {Code::kInternal, prefix + "exception of an unknown type"};
   }
 }
 
 /// The same, with the name of the user's function.
-inline Status thrown_by(const std::string& thrower) {
-  return {Code::kInternal, thrower + " threw an " + std::string(thrown().message())};
-}
+inline Status thrown_by(const std::string& thrower) { return thrown(thrower + " threw an "); }
 
 }  // namespace discovery::base
