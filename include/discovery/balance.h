@@ -28,6 +28,12 @@ struct Pick {
   std::uint64_t ticket = 0;            ///< for done(): ticket_of(*instance)
 };
 
+/// The start or the end of an instance's ejection.
+struct EjectionChange {
+  std::uint64_t ticket = 0;
+  bool ejected = false;
+};
+
 /// Options for one pick.
 struct PickOptions {
   std::uint64_t hash = 0;  ///< of the request's key, for consistent_hash(); see hash_of()
@@ -35,6 +41,7 @@ struct PickOptions {
   Duration now{};
   /// Tickets of instances to avoid if others are available, such as those where the request has failed.
   std::span<const std::uint64_t> avoid{};
+  std::vector<EjectionChange>* ejections = nullptr;  ///< if set, policies append their changes
 };
 
 /// The outcome of a call to a picked instance.
@@ -45,6 +52,9 @@ struct CallOutcome {
   /// is a lower bound.
   bool known = true;
   Duration now{};  ///< the monotonic time; zero repeats the previous call's time
+  /// With `ok`: the response was an error, so its latency does not show that the instance is fast.
+  bool rejected = false;
+  std::vector<EjectionChange>* ejections = nullptr;  ///< if set, policies append their changes
 };
 
 /// Identifies an instance by its node and ID. The value is never 0, and is the same in every view, process
@@ -126,7 +136,8 @@ struct LeastLoadedOptions {
 /// Picks the least loaded of a few candidates, drawn at random by weight (M. Mitzenmacher, "The Power of Two
 /// Choices in Randomized Load Balancing", IEEE TPDS 12(10), 2001). Load is one plus the open calls, relative
 /// to the weight, times a latency estimate that rises at once and decays slowly (Finagle's "peak EWMA").
-/// Without done(), every pick stays open.
+/// An error does not lower the estimate, and an instance that keeps returning errors gains no calls from
+/// those that do not. Without done(), every pick stays open.
 DISCOVERY_EXPORT BalancerPtr least_loaded(const LeastLoadedOptions& options = {});
 
 /// Options of consistent_hash().

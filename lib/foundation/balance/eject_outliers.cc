@@ -24,7 +24,7 @@ class EjectOutliers final : public Balancer {
                            const PickOptions& options) noexcept override {
     if (!roster_.holds(view) && !take(view)) [[unlikely]]
       return std::nullopt;
-    advance(options.now);
+    advance(options.now, options.ejections);
     if (shown_stale_ && !show()) [[unlikely]]
       return std::nullopt;
     auto found = inner_->pick(shown_, options);
@@ -37,7 +37,7 @@ class EjectOutliers final : public Balancer {
 
   void done(std::uint64_t ticket, const CallOutcome& outcome) noexcept override {
     inner_->done(ticket, outcome);
-    advance(outcome.now);
+    advance(outcome.now, outcome.ejections);
     const auto slot = roster_.slot_of(ticket);
     if (!outcome.known || !slot || *slot >= known_.size()) return;
     Known& known = known_[*slot];
@@ -47,7 +47,8 @@ class EjectOutliers final : public Balancer {
       return;
     }
     ++known.failed;
-    if (++known.in_a_row >= options_.consecutive_failures && options_.consecutive_failures > 0) eject(known);
+    if (++known.in_a_row >= options_.consecutive_failures && options_.consecutive_failures > 0)
+      eject(known, outcome.ejections);
   }
 
   BalancerPtr fresh(std::uint64_t seed) const override {
@@ -55,6 +56,8 @@ class EjectOutliers final : public Balancer {
   }
 
  private:
+  using Changes = std::vector<EjectionChange>;
+
   struct Known {
     const Instance* instance = nullptr;  // null: it is not in the view
     std::uint32_t in_a_row = 0;          // failures
@@ -63,6 +66,7 @@ class EjectOutliers final : public Balancer {
     std::uint32_t times = 0;  // it was ejected, less the intervals that went well
     bool ejected = false;
     Duration until{};
+    std::uint64_t ticket = 0;  // set by an ejection
   };
 
   [[gnu::noinline]] bool take(const std::shared_ptr<const Instances>& view) noexcept {
@@ -118,11 +122,20 @@ class EjectOutliers final : public Balancer {
     return true;
   }
 
-  void eject(Known& known) noexcept {
+  static void report(const Known& known, Changes* changes) noexcept {
+    try {
+      if (changes != nullptr) changes->push_back({known.ticket, known.ejected});
+    } catch (const std::exception&) {  // Without memory, the change goes unreported.
+    }
+  }
+
+  void eject(Known& known, Changes* changes) noexcept {
     if (known.ejected || known.instance == nullptr || now_ <= Duration::zero()) return;
     const std::size_t most = std::max<std::size_t>(takers_ * options_.max_percent / 100, 1);
     if (ejected_ >= most || ejected_ + 1 >= takers_) return;
     known.ejected = true;
+    known.ticket = ticket_of(*known.instance);
+    report(known, changes);
     known.in_a_row = 0;
     ++known.times;
     ++ejected_;
@@ -131,25 +144,26 @@ class EjectOutliers final : public Balancer {
     shown_stale_ = true;
   }
 
-  void advance(Duration now) noexcept {
+  void advance(Duration now, Changes* changes) noexcept {
     if (now <= now_) return;
     if (now_ <= Duration::zero()) interval_ends_ = next_ = now + options_.interval;
     now_ = now;
     if (now_ >= next_) [[unlikely]]
-      look();
+      look(changes);
   }
 
   /// Lets back those whose time is over; at the end of an interval compares the rates.
-  [[gnu::noinline]] void look() noexcept {
+  [[gnu::noinline]] void look(Changes* changes) noexcept {
     const bool ends = now_ >= interval_ends_;
     if (ends) {
-      compare_rates();
+      compare_rates(changes);
       interval_ends_ = now_ + options_.interval;
     }
     next_ = interval_ends_;
     for (Known& known : known_) {
       if (known.ejected && known.until <= now_) {
         known.ejected = false;
+        report(known, changes);
         shown_stale_ = true;
       } else if (known.ejected) {
         next_ = std::min(next_, known.until);
@@ -169,7 +183,7 @@ class EjectOutliers final : public Balancer {
     return static_cast<double>(known.served) / (known.served + known.failed);
   }
 
-  void compare_rates() noexcept {
+  void compare_rates(Changes* changes) noexcept {
     if (options_.deviations <= 0) return;
     double sum = 0;
     double squares = 0;
@@ -185,7 +199,7 @@ class EjectOutliers final : public Balancer {
     const double deviation = std::sqrt(std::max(squares / static_cast<double>(count) - mean * mean, 0.0));
     const double least = mean - options_.deviations * deviation;
     for (Known& known : known_) {
-      if (counts(known) && rate(known) < least) eject(known);
+      if (counts(known) && rate(known) < least) eject(known, changes);
     }
   }
 

@@ -16,6 +16,8 @@ namespace {
 constexpr unsigned kMaxChoices = 8;
 /// A latency below this counts as this, so that open calls matter among those that answer at once.
 constexpr double kFloorNs = 1000;
+/// After this many consecutive errors, an instance's low load is no reason to prefer it.
+constexpr unsigned kErrorsToDistrust = 2;
 
 class LeastLoaded final : public Policy<LeastLoaded> {
  public:
@@ -46,7 +48,9 @@ class LeastLoaded final : public Policy<LeastLoaded> {
         outcome.ok || lower_bound ? outcome.latency : std::max(outcome.latency, options_.failure_latency);
     const double seen_ns = static_cast<double>(std::max(seen, Duration::zero()).count());
     const double kept = known.answered ? faded(known) : 0;
-    if (lower_bound && seen_ns < kept) return;
+    const bool succeeded = outcome.ok && !outcome.rejected;
+    if (outcome.known) known.errors = succeeded ? 0 : std::min(known.errors + 1, kErrorsToDistrust);
+    if (!succeeded && seen_ns < kept) return;
     if (seen_ns >= kept) {
       known.latency_ns = seen_ns;  // a peak counts at once
     } else {
@@ -79,7 +83,7 @@ class LeastLoaded final : public Policy<LeastLoaded> {
         if (other >= best) ++other;
       }
       const double load_of_other = load(candidates[other]);
-      if (load_of_other < least) {
+      if (load_of_other < least && (trusted(candidates[other]) || !trusted(candidates[best]))) {
         best = other;
         least = load_of_other;
       }
@@ -93,9 +97,13 @@ class LeastLoaded final : public Policy<LeastLoaded> {
     double latency_ns = 0;  // as it was at `at`
     Duration at{};
     std::uint64_t open = 0;
+    unsigned errors = 0;  // consecutive
     bool answered = false;
   };
 
+  bool trusted(const Candidate& candidate) const noexcept {
+    return known_[candidate.slot].errors < kErrorsToDistrust;
+  }
   double age_ns(const Known& known) const noexcept { return static_cast<double>((now_ - known.at).count()); }
   double faded(const Known& known) const noexcept {
     return now_ == known.at ? known.latency_ns : known.latency_ns * std::exp(-age_ns(known) / memory_ns_);
