@@ -118,6 +118,24 @@ TEST_CASE("an open function that fails, throws or blocks harms only its own call
         Code::kInvalidArgument);
 }
 
+TEST_CASE("a change does not read the instances that both views share", "[connections]") {
+  const auto shared = std::make_shared<Instance>(fleet::instance("shared"));
+  const auto between = [&](const char* first, const char* last) {
+    return std::make_shared<const Instances>(Instances{fleet::shared(fleet::instance(first)), shared, nullptr,
+                                                       fleet::shared(fleet::instance(last))});
+  };
+  fleet::ViewPtr view = between("a", "a");
+  const Connections<int> connections(Resolver([&] { return View<Instances>{.value = view}; }), open_port);
+  const std::weak_ptr<int> kept = *connections.get(*shared), twice = *connections.get(*view->front());
+  shared->port = 1;  // A table that read it would drop the connection.
+  view = between("b", "a");
+  CHECK(connections.size() == 2);
+  view = between("b", "c");
+  CHECK(connections.size() == 1);
+  CHECK(!kept.expired());
+  CHECK(twice.expired());
+}
+
 TEST_CASE("threads share connections while the view changes", "[connections]") {
   std::mutex mutex;
   fleet::ViewPtr view = fleet::view(8);
