@@ -65,15 +65,15 @@ class Connections {
     return std::static_pointer_cast<T>(*std::move(found));
   }
 
-  /// As Resolver::call(), for `function(T&)` or `function(T&, left)`. A failure of `open` is the result of
-  /// that attempt.
+  /// As Resolver::call(), with a `T&` in place of the instance. A failure of `open` is the result of
+  /// that attempt; kUnavailable is then retried even if the call is not idempotent.
   template <class Function>
   auto call(Function&& function, const Routing& routing = {}) const {
     return resolver().call(
-        [&](const Instance& instance, Duration left) -> decltype(invoke(function, std::declval<T&>(), left)) {
-          const auto connection = get(instance);
+        [&](const Instance&, CallAttempt& attempt) -> detail::AttemptResult<Function, T> {
+          const auto connection = get_for(attempt);
           if (!connection.ok()) return connection.status();
-          return invoke(function, **connection, left);
+          return detail::invoke_attempt(function, **connection, attempt);
         },
         routing);
   }
@@ -104,23 +104,20 @@ class Connections {
     };
   }
 
-  template <class Function>
-  static auto invoke(Function& function, T& connection, Duration left) {
-    if constexpr (std::is_invocable_v<Function&, T&, Duration>) {
-      return function(connection, left);
-    } else {
-      return function(connection);
-    }
+  Result<std::shared_ptr<T>> get_for(CallAttempt& attempt) const {
+    auto connection = get(*attempt.instance);
+    if (connection.status().code() == Code::kUnavailable) attempt.outcome = AttemptOutcome::kNotExecuted;
+    return connection;
   }
 
   template <class Function>
   auto attempts(Function function) const {
-    using Operation = decltype(invoke(function, std::declval<T&>(), Duration()));
-    return [self = *this, function = std::move(function)](const Instance& instance,
-                                                          Duration left) mutable -> Operation {
-      auto connection = self.get(instance);
+    using Operation = detail::AttemptResult<Function, T>;
+    return [self = *this, function = std::move(function)](const Instance&,
+                                                          CallAttempt& attempt) mutable -> Operation {
+      auto connection = self.get_for(attempt);
       if (!connection.ok()) return connection.status();
-      Operation operation = invoke(function, **connection, left);
+      Operation operation = detail::invoke_attempt(function, **connection, attempt);
       const std::stop_source stop = operation.stop_source();
       return Operation::stoppable(
           [operation = std::move(operation), held = *std::move(connection)](auto done) mutable {

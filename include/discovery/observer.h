@@ -7,6 +7,7 @@
 #include <string>
 
 #include <discovery/export.h>
+#include <discovery/retry.h>
 #include <discovery/status.h>
 
 namespace discovery::inline v0 {
@@ -39,6 +40,13 @@ class DISCOVERY_EXPORT Observer {
   virtual ~Observer() = default;
 
   virtual void state_changed(const StateChange& /*change*/) {}
+
+  /// Runs before each attempt of a Resolver, on the attempt's thread. It may set `headers` and `context`. The
+  /// time that it takes counts against the call's timeout, but not as the instance's latency.
+  virtual void attempt_started(CallAttempt& /*attempt*/) {}
+  /// Runs once for each started attempt, on the thread that ends it. The losers of a hedged call can end
+  /// after the call.
+  virtual void attempt_ended(const CallAttempt& /*attempt*/) {}
 };
 
 }  // namespace discovery::inline v0

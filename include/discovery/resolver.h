@@ -4,12 +4,15 @@
 /// Client-side load balancing with retries. A Resolver picks an instance from the latest view, reports the
 /// outcome to its Balancer, and retries on another instance where that may help.
 
+#include <any>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
 #include <stop_token>
+#include <string>
 #include <type_traits>
 #include <utility>
 #include <vector>
@@ -19,6 +22,9 @@
 #include <discovery/env.h>
 #include <discovery/export.h>
 #include <discovery/instance.h>
+#include <discovery/metric.h>
+#include <discovery/observer.h>
+#include <discovery/retry.h>
 #include <discovery/status.h>
 #include <discovery/timer_clock.h>
 #include <discovery/types.h>
@@ -27,7 +33,26 @@
 namespace discovery::inline v0 {
 
 namespace detail {
+
 class ConnectionTable;
+class ResolverState;
+
+/// Calls the function of an attempt with the parameters that it takes.
+template <class Function, class Target>
+auto invoke_attempt(Function& function, Target& target, CallAttempt& attempt) {
+  if constexpr (std::is_invocable_v<Function&, Target&, Duration>) {
+    Duration left = attempt.timeout;
+    return function(target, left);
+  } else if constexpr (std::is_invocable_v<Function&, Target&, CallAttempt&>) {
+    return function(target, attempt);
+  } else {
+    return function(target);
+  }
+}
+template <class Function, class Target>
+using AttemptResult = decltype(invoke_attempt(std::declval<Function&>(), std::declval<Target&>(),
+                                              std::declval<CallAttempt&>()));
+
 }  // namespace detail
 
 /// The options of a Resolver.
@@ -35,8 +60,8 @@ struct ResolverOptions {
   unsigned attempts = 3;               ///< per call, 1 to 16; each uses another instance while there is one
   Duration timeout{};                  ///< for all attempts of a call, unless Routing sets one; 0: none
   double retry_ratio = 0.2;            ///< the retry budget that each call adds, which limits the extra load
-  double min_retries_per_second = 10;  ///< added to the budget too; unused retries last up to 10 s
-  /// Also retries kDeadlineExceeded; set it only for idempotent calls. kUnavailable is always retried.
+  double min_retries_per_second = 10;  ///< the budget at low traffic; unused retries last up to 10 s
+  /// Also retries kDeadlineExceeded; set it only for idempotent calls.
   bool retry_deadline_exceeded = false;
   std::uint64_t seed = 0;          ///< for the balancer; 0 takes a seed from the system
   std::shared_ptr<Clock> clock{};  ///< null: `timers`, or else the system's
@@ -45,15 +70,25 @@ struct ResolverOptions {
   /// that it has not tried, for its last attempt, and when the retry budget is empty. After five consecutive
   /// failures a source gets one call a second, until one succeeds.
   std::vector<std::function<View<Instances>()>> failover{};
-  /// Starts the further attempts of call_hedged(); null: threads of the resolver, started on demand.
+  /// Starts hedges, and asynchronous retries after a pause; null: threads of the resolver, started on demand.
   std::shared_ptr<TimerClock> timers{};
+  RetryPolicy retry{};
+  std::shared_ptr<Observer> observer{};  ///< gets the attempts and the ejections
+  std::string name{};  ///< the label `resolver` of the metrics; empty: the name of the first instance seen
 };
 
 /// The options of one call.
 struct Routing {
   std::uint64_t hash = 0;  ///< of its key, for consistent_hash(); see hash_of()
-  Duration timeout{};      ///< for all attempts; 0: the resolver's
+  Duration timeout{};      ///< for all attempts; 0: the resolver's; negative: the time is up
   std::stop_token stop{};  ///< prevents further attempts; the call fails with kCancelled
+  /// Applies as well as the timeout. It is compared with the clock once, when the call starts.
+  std::optional<std::chrono::system_clock::time_point> deadline{};
+  RetryPolicy retry{};  ///< overrides the resolver's, member by member
+  std::any context{};   ///< for the observer, such as the parent span
+  /// Receives the attempt whose result the call returns, or an empty one if there was none. It must be valid
+  /// until the call completes. Leases ignore it.
+  CallAttempt* final_attempt = nullptr;
 };
 
 /// A Resolver's counters.
@@ -65,6 +100,8 @@ struct ResolverStats {
   std::uint64_t failovers{};       ///< attempts and picks that went to a source in ResolverOptions::failover
   std::uint64_t hedges{};          ///< attempts that call_hedged() started because of the delay
   std::uint64_t refused_hedges{};  ///< those that the budget did not allow
+  std::uint64_t picks{};           ///< uses of pick(), which `calls` and `failures` leave out
+  std::uint64_t ejections{};
 };
 
 /// Balances calls across the instances in a Watch or another source of views.
@@ -72,13 +109,12 @@ struct ResolverStats {
 /// Calls wait for a watch's first view, up to their timeout. While that view is missing and the watch's
 /// source is unreachable, they fail with kUnavailable.
 ///
-/// A failed attempt is retried if its code is retryable and attempts, time and budget remain. The retry goes
-/// to an instance that the call has not tried, if there is one. The budget is a token bucket that calls and
-/// time refill. The balancer counts kUnavailable, kDeadlineExceeded, kResourceExhausted, kUnknownOutcome and
-/// kInternal as failures of the instance, and no other code.
+/// A failed attempt is retried if the RetryPolicy allows it and time and budget remain. The retry goes to an
+/// instance that the call has not tried, if there is one. By default, kUnavailable, kDeadlineExceeded,
+/// kResourceExhausted, kUnknownOutcome and kInternal are failures of the instance; other errors are neutral.
 ///
 /// Threads: safe. All threads share the balancer, under a lock that is held for less than a microsecond per
-/// pick. Only call() blocks. An exception from your function becomes kInternal and is not retried.
+/// pick. Only call() and lease() block. An exception from your function becomes kInternal and is not retried.
 class DISCOVERY_EXPORT Resolver {
  public:
   /// Returns the latest view. Called for each attempt, on any thread.
@@ -103,13 +139,17 @@ class DISCOVERY_EXPORT Resolver {
   class DISCOVERY_EXPORT Lease {
    public:
     Lease(Lease&&) noexcept = default;
-    Lease& operator=(Lease&& other) noexcept;
-    ~Lease();
+    Lease& operator=(Lease&&) noexcept = default;
     /// Valid as long as the lease.
-    const Instance& operator*() const noexcept { return *pick_.instance; }
-    const Instance* operator->() const noexcept { return pick_.instance; }
+    const Instance& operator*() const noexcept { return *instance_; }
+    const Instance* operator->() const noexcept { return instance_.get(); }
+    /// The timeouts and headers to use. REQUIRES: retry() has not been called on this lease.
+    CallAttempt& attempt() const noexcept;
+    /// How long to wait before using a lease from retry().
+    Duration pause() const noexcept { return pause_; }
     /// Reports the outcome, with the time since the pick as the latency. Call it once.
     void done(bool ok) noexcept;
+    void done(Status status) noexcept;  ///< The same; `false` stands for kUnavailable.
     /// Reports a failure, unless done() was called, and picks an instance for the next attempt as call()
     /// does. Empty if no attempt, time, budget or instance remains, or after a stop request. Call it once.
     /// Never blocks.
@@ -117,36 +157,33 @@ class DISCOVERY_EXPORT Resolver {
 
    private:
     friend class Resolver;
-    struct Owner;
-    struct Retries;
-    Lease(std::shared_ptr<Owner> owner, std::shared_ptr<const Instances> view, Pick pick, Duration began,
-          std::size_t tier);
-    std::shared_ptr<Owner> owner_;
-    std::shared_ptr<const Instances> view_;
-    Pick pick_;
-    Duration began_{};
-    std::size_t tier_ = 0;
-    bool reported_ = false;
-    Routing routing_;
-    std::shared_ptr<Retries> retries_;  // null before the first
+    struct State;
+    Lease(std::shared_ptr<State> state, Duration pause);
+    std::shared_ptr<State> state_;
+    std::shared_ptr<const Instance> instance_;
+    Duration pause_;
   };
-  /// Picks an instance; empty if none is available yet. Never blocks.
+  /// Picks an instance; empty if none is available yet, the time is up or an option is invalid. Never blocks.
   std::optional<Lease> pick(const Routing& routing = {});
+  /// As call(), but the attempt in which `connect` succeeds stays open as a lease.
+  Result<Lease> lease(const std::function<Status(CallAttempt&)>& connect, const Routing& routing = {});
 
-  /// Calls `function(instance)`, or `function(instance, left)` with the remaining time (0: unlimited), and
-  /// retries as needed. The function returns a Status or a Result<T>, and its last result is returned. Fails
-  /// with kUnavailable if there is no instance, with kCancelled, or with kDeadlineExceeded if time runs out
-  /// before the first attempt. Blocks while the function runs.
+  /// Calls `function(instance)`, `function(instance, CallAttempt&)` or `function(instance, left)` with the
+  /// attempt's timeout (0: none), and retries as needed. The function returns a Status or a Result<T>, and
+  /// its last result is returned. Fails with kUnavailable if there is no instance, with kCancelled, or with
+  /// kDeadlineExceeded if time runs out before the first attempt. Blocks while the function runs and in
+  /// pauses.
   template <class Function>
   auto call(Function&& function, const Routing& routing = {}) {
-    using R = decltype(invoke(function, std::declval<const Instance&>(), Duration()));
+    using R = detail::AttemptResult<Function, const Instance>;
     if constexpr (std::is_same_v<R, Status>) {
-      return run([&](const Instance& at, Duration left) { return invoke(function, at, left); }, routing);
+      return run([&](CallAttempt& at) { return detail::invoke_attempt(function, *at.instance, at); },
+                 routing);
     } else {
       std::optional<R> result;
       Status status = run(
-          [&](const Instance& at, Duration left) {
-            result.emplace(invoke(function, at, left));
+          [&](CallAttempt& at) {
+            result.emplace(detail::invoke_attempt(function, *at.instance, at));
             return result->status();
           },
           routing);
@@ -155,9 +192,9 @@ class DISCOVERY_EXPORT Resolver {
   }
 
   /// The same for a function that returns an Async<T>. The first attempt starts when the operation is
-  /// consumed, and each retry starts on the thread that completed the previous attempt. The instance is valid
-  /// until the attempt's Async completes. The operation may outlive the resolver. Its stop_source() also
-  /// stops the attempt in progress, if that is stoppable. Never blocks.
+  /// consumed, and a retry without a pause on the thread that completed the previous attempt. The arguments
+  /// are valid until the attempt's Async completes. The operation may outlive the resolver. Its stop_source()
+  /// also stops the attempt in progress, if that is stoppable. Never blocks.
   template <class Function>
   auto call_async(Function function, Routing routing = {}) {
     return operation(std::move(function), std::nullopt, std::move(routing));
@@ -168,26 +205,28 @@ class DISCOVERY_EXPORT Resolver {
   /// that is not a failure of the instance completes the call and stops the other attempts, which should then
   /// end with kCancelled; one at an instance that keeps losing is stopped later, to see whether it answers.
   /// `function` may run on several threads at once, but never after the call has completed. Fails with
-  /// kInvalidArgument if `delay` is not positive.
+  /// kInvalidArgument if `delay` is not positive or RetryPolicy::idempotent is false.
   template <class Function>
   auto call_hedged(Function function, Duration delay, Routing routing = {}) {
     return operation(std::move(function), delay, std::move(routing));
   }
 
-  /// The balancer's Balancer::options_status(), or kCancelled in a forked child. If it is an error, calls
-  /// fail with it and pick() is empty.
+  /// An invalid option of the balancer or the RetryPolicy, or kCancelled in a forked child. If it is an
+  /// error, calls fail with it and pick() is empty.
   Status status() const;
 
   /// Never blocks.
   ResolverStats stats() const;
+  /// The counters, the attempts' latency, and the state of up to 100 instances that have been called, the
+  /// ejected and failing ones first. Takes time in proportion to the instances.
+  std::vector<Metric> metrics() const;
 
  private:
   friend class detail::ConnectionTable;
-  using Owner = Lease::Owner;
+  using Owner = detail::ResolverState;
   using ResultDone = UniqueFunction<void(Status, std::shared_ptr<void> result)>;
-  using Attempt = std::function<Status(const Instance&, Duration left)>;
-  using AsyncAttempt =
-      UniqueFunction<void(const Instance&, Duration left, const std::stop_token&, ResultDone)>;
+  using Attempt = std::function<Status(CallAttempt&)>;
+  using AsyncAttempt = UniqueFunction<void(CallAttempt&, const std::stop_token&, ResultDone)>;
   struct AsyncCall;
   struct ForwardStop {
     std::stop_source target;
@@ -202,21 +241,12 @@ class DISCOVERY_EXPORT Resolver {
   };
 
   template <class Function>
-  static auto invoke(Function& function, const Instance& at, Duration left) {
-    if constexpr (std::is_invocable_v<Function&, const Instance&, Duration>) {
-      return function(at, left);
-    } else {
-      return function(at);
-    }
-  }
-
-  template <class Function>
   auto operation(Function function, std::optional<Duration> hedge_delay, Routing routing) {
-    using Operation = decltype(invoke(function, std::declval<const Instance&>(), Duration()));
+    using Operation = detail::AttemptResult<Function, const Instance>;
     using T = typename OperationValue<Operation>::type;
-    auto attempt = [function = std::move(function)](const Instance& at, Duration left,
-                                                    const std::stop_token& stop, ResultDone ended) mutable {
-      Operation started = invoke(function, at, left);
+    auto attempt = [function = std::move(function)](CallAttempt& at, const std::stop_token& stop,
+                                                    ResultDone ended) mutable {
+      Operation started = detail::invoke_attempt(function, *at.instance, at);
       auto link = std::make_unique<std::stop_callback<ForwardStop>>(stop, ForwardStop{started.stop_source()});
       started.then([link = std::move(link), ended = std::move(ended)](Result<T> value) mutable {
         link.reset();

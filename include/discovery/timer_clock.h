@@ -1,7 +1,7 @@
 #pragma once
 
 /// \file
-/// A clock with timers, for hedged calls.
+/// A clock with timers, for the hedges and pauses of asynchronous calls.
 
 #include <functional>
 #include <stop_token>

@@ -9,16 +9,16 @@ TEST_CASE("calls earn their part of a retry") {
   RetryBudget budget(0.2, 0);
   CHECK(!budget.spend(1s));
   for (int round = 0; round < 100; ++round) {
-    for (int i = 0; i < 4; ++i) budget.earn();
+    for (int i = 0; i < 4; ++i) budget.earn(1s);
     REQUIRE(!budget.spend(1s));
-    budget.earn();
+    budget.earn(1s);
     REQUIRE(budget.spend(1s));
     REQUIRE(!budget.spend(1s));
   }
-  for (int i = 0; i < 100'000; ++i) budget.earn();
+  for (int i = 0; i < 100'000; ++i) budget.earn(1s);
   int kept = 0;
   while (budget.spend(1s)) ++kept;
-  CHECK(kept == 20);  // those of a hundred calls
+  CHECK(kept == 20'000);
 }
 
 TEST_CASE("time brings some, up to those of ten seconds") {
@@ -34,7 +34,25 @@ TEST_CASE("time brings some, up to those of ten seconds") {
   while (budget.spend(1000s)) ++kept;
   CHECK(kept == 20);
   RetryBudget none(-1, -1);
-  none.earn();
+  none.earn(1s);
   CHECK(!none.spend(1s));
   CHECK(!none.spend(1000s));
+}
+
+TEST_CASE("earned retries last ten seconds, and the oldest are spent first") {
+  RetryBudget budget(1, 0);
+  for (const auto at : {1s, 1s, 5s}) budget.earn(at);
+  CHECK(budget.spend(10s));
+  CHECK(budget.spend(11s));
+  CHECK(!budget.spend(11s));
+}
+
+TEST_CASE("the minimum rate adds nothing to the ratio at high traffic") {
+  RetryBudget budget(0.2, 10);
+  int retries = 0;
+  for (int call = 0; call < 30'000; ++call) {
+    budget.earn(1s + call * 1ms);
+    while (budget.spend(1s + call * 1ms)) ++retries;
+  }
+  CHECK(retries == 6000);
 }

@@ -1,0 +1,138 @@
+#include <atomic>
+#include <latch>
+#include <stdexcept>
+#include <thread>
+
+#include <catch2/catch.hpp>
+
+#include "tests/unit/sdk/resolver/observed_calls.h"
+
+namespace discovery::observed {
+namespace {
+
+using namespace std::chrono_literals;
+
+std::vector<Metric> series(const Resolver& resolver, const std::string& name) {
+  auto all = resolver.metrics();
+  std::erase_if(all, [&](const Metric& metric) { return metric.name != "resolver." + name; });
+  return all;
+}
+
+TEST_CASE("an observer sees each attempt, and may be slow, call the resolver and throw", "[observer]") {
+  const Driver driver = GENERATE(Driver::kBlocking, Driver::kAsync, Driver::kHedged, Driver::kLease);
+  Calls calls(3);
+  calls.recorder->hook = [&] {
+    calls.timers->now += 1s;
+    calls.resolver.metrics();
+    throw std::runtime_error("boom");
+  };
+  const Function function = [&](CallAttempt& attempt) {
+    calls.timers->now += 5ms;
+    return attempt.headers["span"] == "2" ? Status() : Status(Code::kUnavailable, "failed");
+  };
+  CallAttempt last;
+  const auto made = calls.call(driver, function, {.context = 7, .final_attempt = &last});
+  REQUIRE(made.size() == 2);
+  CHECK(made[0].outcome == AttemptOutcome::kTransient);
+  CHECK(made[1].outcome == AttemptOutcome::kSuccess);
+  CHECK(std::any_cast<int>(made[1].context) == 7);
+  CHECK(last.instance == (driver == Driver::kLease ? nullptr : made[1].instance));
+
+  CHECK(calls.call(driver, function, {.timeout = 1s}).at(0).outcome == AttemptOutcome::kNeutral);
+  const Metric latency = series(calls.resolver, "attempt_ms").at(0);
+  CHECK(latency.count == 2);
+  CHECK(latency.value == 10);
+  CHECK(latency.labels == Labels{{"resolver", "web"}});
+  CHECK(series(calls.resolver, "failed_attempts").at(0).value == 1);
+  CHECK(series(calls.resolver, "open_attempts").at(0).value == 0);
+}
+
+TEST_CASE("dropped leases and the losers of a hedge end too", "[observer]") {
+  Calls calls(3);
+  calls.resolver.pick();
+  CHECK(std::exchange(calls.recorder->attempts, {}).at(0).outcome == AttemptOutcome::kNeutral);
+  Async<int>::Callback slow;
+  const auto function = [&](const Instance&, CallAttempt& attempt) {
+    return attempt.hedge ? Async<int>(2) : Async<int>::pending([&](auto done) { slow = std::move(done); });
+  };
+  int classified = 0;
+  const auto classify = [&](const CallAttempt& attempt) {
+    ++classified;
+    return attempt.outcome;
+  };
+  CallAttempt last;
+  auto result =
+      calls.resolver.call_hedged(function, 1s, {.retry = {.classify = classify}, .final_attempt = &last})
+          .future();
+  calls.timers->run();
+  CHECK(*result.get() == 2);
+  slow(1);
+  CHECK(last.hedge);
+  CHECK(classified == 1);
+  CHECK(calls.recorder->attempts.size() == 2);
+}
+
+TEST_CASE("a blocked observer holds up no other call", "[observer]") {
+  struct Blocker : Observer {
+    void attempt_started(CallAttempt& /*attempt*/) override { step(); }
+    void attempt_ended(const CallAttempt& /*attempt*/) override { step(); }
+    void state_changed(const StateChange& /*change*/) override { step(); }
+    void step() {
+      if (--steps != 0) return;
+      blocked.count_down();
+      released.wait();
+    }
+    std::atomic<int> steps = 0;
+    std::latch blocked{1}, released{1};
+  };
+  const auto blocker = std::make_shared<Blocker>();
+  blocker->steps = GENERATE(1, 2, 3);
+  Resolver resolver([view = fleet::view(3)] { return View<Instances>{.value = view}; },
+                    eject_outliers(round_robin(), {.consecutive_failures = 1}), {.observer = blocker});
+  const std::jthread thread([&] { resolver.pick()->done(false); });
+  blocker->blocked.wait();
+  CHECK(resolver.call([](const Instance&) { return Status(); }).ok());
+  blocker->released.count_down();
+}
+
+TEST_CASE("ejections reach the observer and the metrics through nested policies", "[observer]") {
+  Calls calls(300, {.name = "reads"},
+              nearest(slow_start(eject_outliers(round_robin(), {.consecutive_failures = 1}))));
+  calls.recorder->hook = [] { throw std::runtime_error("boom"); };
+  const Status broken(Code::kInternal, "broken");
+  const auto call = [&] {
+    (void)calls.resolver.call([&](const Instance& at) { return at.id == "i7" ? broken : Status(); });
+  };
+  for (int i = 0; i < 300; ++i) call();
+  const auto& changes = calls.recorder->changes;
+  REQUIRE(changes.size() == 1);
+  CHECK(changes[0].kind == StateChange::Kind::kInstanceEjected);
+  CHECK(changes[0].subject == "node-of-i7/i7");
+  CHECK(changes[0].cause == broken);
+  const auto ejected = series(calls.resolver, "instance.ejected");
+  REQUIRE(ejected.size() == 100);
+  CHECK(ejected[0].value == 1);
+  CHECK(ejected[0].labels ==
+        Labels{{"resolver", "reads"}, {"source", "0"}, {"node", "node-of-i7"}, {"id", "i7"}});
+  calls.timers->now += 30s;
+  calls.resolver.pick();
+  CHECK(changes.at(1).kind == StateChange::Kind::kInstanceRestored);
+  CHECK(series(calls.resolver, "ejected").at(0).value == 0);
+  CHECK(series(calls.resolver, "ejections").at(0).value == 1);
+}
+
+TEST_CASE("departed instances are forgotten, unless an attempt is open", "[observer]") {
+  Calls calls(1);
+  const auto open = calls.resolver.pick();
+  for (int i = 1; i < 1100; ++i) {
+    calls.view = fleet::view({fleet::instance("i" + std::to_string(i))});
+    calls.resolver.pick()->done(true);
+  }
+  calls.view = fleet::view(2);
+  const auto known = series(calls.resolver, "instance.open_attempts");
+  REQUIRE(known.size() == 1);
+  CHECK(known[0].value == 1);
+}
+
+}  // namespace
+}  // namespace discovery::observed

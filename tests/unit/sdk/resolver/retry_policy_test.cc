@@ -1,0 +1,154 @@
+#include <stdexcept>
+
+#include <catch2/catch.hpp>
+
+#include "tests/unit/sdk/resolver/observed_calls.h"
+
+namespace discovery::observed {
+namespace {
+
+using namespace std::chrono_literals;
+
+TEST_CASE("a call overrides the retry policy member by member", "[retry]") {
+  const Driver driver = GENERATE(Driver::kBlocking, Driver::kAsync, Driver::kHedged, Driver::kLease);
+  Calls calls(9,
+              {.attempts = 2,
+               .retry = {.attempts = 4, .connect_timeout = 2s, .attempt_timeout = 3s, .idempotent = true}});
+  const Function hang = [&](CallAttempt& attempt) {
+    calls.timers->now += attempt.timeout;
+    return Status(Code::kDeadlineExceeded, "late");
+  };
+  CHECK(calls.call(driver, hang).size() == 4);
+  CHECK(calls.call(driver, hang, {.retry = {.attempts = 5}}).size() == 5);
+  CHECK(calls.call(driver, hang, {.retry = {.attempt_timeout = 0s}}).size() == 1);
+  const auto made = calls.call(driver, hang, {.timeout = 1h, .deadline = calls.timers->wall() + 4s});
+  REQUIRE(made.size() == 2);
+  CHECK(std::pair(made[0].timeout, made[0].connect_timeout) == std::pair<Duration, Duration>(3s, 2s));
+  CHECK(std::pair(made[1].timeout, made[1].connect_timeout) == std::pair<Duration, Duration>(1s, 1s));
+}
+
+TEST_CASE("by default, connecting is cut short only if the call can go elsewhere", "[retry]") {
+  const auto limit = [](std::size_t instances, Duration timeout, std::size_t attempt = 0) {
+    return Calls(instances)
+        .call(Driver::kBlocking, failing(Code::kUnavailable), {.timeout = timeout})
+        .at(attempt)
+        .connect_timeout;
+  };
+  CHECK(limit(9, 0s) == 1s);
+  CHECK(limit(9, 1s) == 500ms);
+  CHECK(limit(9, 300ms) == 250ms);
+  CHECK(limit(9, 1s, 2) == 0s);
+  CHECK(limit(1, 1s) == 0s);
+}
+
+TEST_CASE("a call without time makes no attempt", "[retry]") {
+  const Driver driver = GENERATE(Driver::kBlocking, Driver::kAsync, Driver::kHedged, Driver::kLease);
+  using Time = std::chrono::system_clock::time_point;
+  Calls calls(2);
+  for (const Routing& routing : {Routing{.timeout = -1ns}, {.deadline = Time()}, {.deadline = Time::min()}}) {
+    CHECK(calls.call(driver, failing(Code::kNotFound), routing).empty());
+    if (driver != Driver::kLease) CHECK(calls.result.code() == Code::kDeadlineExceeded);
+  }
+  CHECK(calls.call(driver, failing(Code::kNotFound), {.deadline = Time::max()}).at(0).timeout == 0s);
+}
+
+TEST_CASE("idempotency and the classifier decide what is retried", "[retry]") {
+  const Driver driver = GENERATE(Driver::kBlocking, Driver::kAsync, Driver::kLease);
+  Calls calls(3, {.retry_deadline_exceeded = true});
+  const auto count = [&](Code code, const RetryPolicy& policy) {
+    return calls.call(driver, failing(code), {.retry = policy}).size();
+  };
+  for (const Code code :
+       {Code::kUnavailable, Code::kDeadlineExceeded, Code::kUnknownOutcome, Code::kResourceExhausted}) {
+    CHECK(count(code, {.idempotent = false}) == 1);
+    CHECK(count(code, {.idempotent = true}) == 3);
+  }
+  const auto as = [](AttemptOutcome outcome) { return [outcome](const CallAttempt&) { return outcome; }; };
+  CHECK(count(Code::kConflict, {.idempotent = false, .classify = as(AttemptOutcome::kNotExecuted)}) == 3);
+  CHECK(count(Code::kConflict, {.idempotent = false, .classify = as(AttemptOutcome::kTransient)}) == 1);
+  CHECK(count(Code::kUnavailable, {.classify = as(AttemptOutcome::kNeutral)}) == 1);
+  CHECK(count(Code::kUnavailable,
+              {.classify = [](const auto&) -> AttemptOutcome { throw std::runtime_error("boom"); }}) == 3);
+  CHECK(calls.call(Driver::kHedged, failing(Code::kUnavailable), {.retry = {.idempotent = false}}).empty());
+  CHECK(calls.result.code() == Code::kInvalidArgument);
+}
+
+TEST_CASE("retries pause for the backoff and for retry_after", "[retry]") {
+  const Driver driver = GENERATE(Driver::kAsync, Driver::kHedged, Driver::kLease);
+  Calls calls(2);
+  const auto pauses = [&](Duration retry_after, const Routing& routing = {}) {
+    std::vector<Duration> found;
+    Duration previous{};
+    const auto function = [&](CallAttempt& attempt) {
+      if (attempt.number > 1) found.push_back(calls.timers->now - previous);
+      previous = calls.timers->now;
+      return failing(Code::kUnavailable, retry_after)(attempt);
+    };
+    calls.call(driver, function, routing);
+    return found;
+  };
+  using Pauses = std::vector<Duration>;
+  CHECK(pauses(1s) == Pauses{0s, 1s});
+  CHECK(pauses(2s) == Pauses{0s});
+  CHECK(pauses(Duration::max()) == Pauses{0s});
+  CHECK(pauses(1s, {.timeout = 1s}) == Pauses{0s});
+  CHECK(pauses(2s, {.retry = {.max_backoff = 2s}}) == Pauses{0s, 2s});
+  CHECK(pauses(-1s).empty());
+  const Pauses grown = pauses(0s, {.retry = {.attempts = 5, .backoff = 2s, .max_backoff = 8s}});
+  const Pauses limits{2s, 4s, 8s, 8s};
+  for (std::size_t i = 0; i < limits.size(); ++i)
+    CHECK((grown.at(i) >= limits[i] / 2 && grown.at(i) < limits[i]));
+}
+
+TEST_CASE("a pause outlives its resolver, and ends with a stop request", "[retry]") {
+  const Resolver::Source source = [view = fleet::view(2)] { return View<Instances>{.value = view}; };
+  const auto second = [](const Instance&, CallAttempt& attempt) {
+    return attempt.number == 2 ? Async<int>(2) : Async<int>(Status(Code::kUnavailable, "failed"));
+  };
+  auto orphan = Resolver(source).call_async(second, {.retry = {.backoff = 5ms}}).future();
+  CHECK(orphan.get().ok());
+
+  Resolver resolver(source, nullptr, {.retry = {.backoff = 24h}});
+  std::stop_source stop;
+  auto async = resolver.call_async(second, {.stop = stop.get_token()}).future();
+  auto blocking = std::async(std::launch::async, [&] {
+    return resolver.call([&](const Instance& at, CallAttempt& attempt) { return second(at, attempt).get(); },
+                         {.stop = stop.get_token()});
+  });
+  while (resolver.stats().retries < 2) std::this_thread::yield();
+  stop.request_stop();
+  CHECK(async.get().status().code() == Code::kUnavailable);
+  CHECK(blocking.get().status().code() == Code::kUnavailable);
+}
+
+TEST_CASE("an invalid retry policy is refused by name", "[retry]") {
+  for (const auto& [name, policy] : {std::pair<std::string, RetryPolicy>("attempts", {.attempts = 0}),
+                                     {"attempts", {.attempts = 17}},
+                                     {"connect_timeout", {.connect_timeout = -1s}},
+                                     {"attempt_timeout", {.attempt_timeout = -1s}},
+                                     {"backoff", {.backoff = -1s}},
+                                     {"max_backoff", {.backoff = 2s, .max_backoff = 1s}}}) {
+    Calls calls(1);
+    CHECK(calls.call(Driver::kAsync, failing(Code::kNotFound), {.retry = policy}).empty());
+    CHECK_THAT(calls.result.to_string(), Catch::StartsWith("invalid_argument: RetryPolicy::" + name));
+    CHECK(Calls(1, {.retry = policy}).resolver.status() == calls.result);
+  }
+}
+
+TEST_CASE("an instance that returns errors at once gets at most its share", "[retry]") {
+  const Code code = GENERATE(Code::kNotFound, Code::kFailedPrecondition, Code::kInternal);
+  const Duration healthy = GENERATE(Duration(20ms), Duration(5s));
+  Calls calls(3, {}, least_loaded());
+  int errors = 0;
+  for (int i = 0; i < 1500; ++i) {
+    (void)calls.resolver.call([&](const Instance& at) {
+      calls.timers->now += at.id == "i0" ? 1us : healthy;
+      errors += at.id == "i0" ? 1 : 0;
+      return at.id == "i0" ? Status(code, "failed") : Status();
+    });
+  }
+  CHECK(errors < 550);
+}
+
+}  // namespace
+}  // namespace discovery::observed
