@@ -1,4 +1,7 @@
+#include <poll.h>
+
 #include <atomic>
+#include <csignal>
 #include <future>
 #include <mutex>
 #include <set>
@@ -6,10 +9,13 @@
 #include <thread>
 
 #include <catch2/catch.hpp>
+#include <openssl/evp.h>
+#include <openssl/x509.h>
 
 #include <discovery/httplib.h>
 
 #include "tests/unit/foundation/balance/fleet.h"
+#include "tests/unit/sdk/resolver/dead_host.h"
 
 namespace discovery {
 namespace {
@@ -27,6 +33,7 @@ struct WebServer {
       }
       if (request.path == "/wait") released.wait();
       response.status = status;
+      response.set_header("Retry-After", request.get_header_value("Echo"));
       if (request.path == "/redirect") return response.set_redirect(request.body, 303);
       if (request.path == "/text") return response.set_content("text", "text/plain");
       if (request.path != "/broken") return response.set_content(request.body, "text/plain");
@@ -52,7 +59,7 @@ struct WebServer {
   std::jthread thread;
 };
 
-Resolver resolver_for_ports(const std::vector<int>& ports) {
+Resolver resolver_for_ports(const std::vector<int>& ports, std::shared_ptr<Observer> observer = {}) {
   std::vector<Instance> all;
   for (const int port : ports)
     all.emplace_back(fleet::instance(std::to_string(port))).port = static_cast<std::uint16_t>(port);
@@ -60,7 +67,7 @@ Resolver resolver_for_ports(const std::vector<int>& ports) {
       [view = fleet::view(all)] {
         return View<Instances>{{}, view};
       },
-      round_robin(), {.min_retries_per_second = 1000});
+      round_robin(), {.min_retries_per_second = 1000, .observer = std::move(observer)});
 }
 
 TEST_CASE("HTTP requests are balanced over one connection per instance", "[httplib]") {
@@ -90,14 +97,14 @@ TEST_CASE("only idempotent requests are sent twice", "[httplib]") {
   CHECK(server.requests.exchange(0) == 1);
   CHECK(client.get("/broken").status().code() == Code::kUnavailable);
   CHECK(server.requests.exchange(0) == 3);
-  for (const auto& [status, gets] : {std::pair(404, 1), {500, 1}, {503, 3}}) {
+  for (const auto& [status, gets] : {std::pair(404, 1), {500, 1}, {503, 3}, {429, 3}}) {
     server.status = status;
     CHECK(client.post("/", "x", "text/plain")->status == status);
     CHECK(server.requests.exchange(0) == 1);
     CHECK(client.get("/")->status == status);
     CHECK(server.requests.exchange(0) == gets);
   }
-  CHECK(client.resolver().stats().failures == 6);
+  CHECK(client.resolver().stats().failures == 8);
 }
 
 TEST_CASE("a POST is not repeated when its redirect cannot connect", "[httplib]") {
@@ -125,6 +132,10 @@ TEST_CASE("a content receiver gets the body of only one attempt", "[httplib]") {
     body.append(data, size);
     return wants_more;
   };
+  const auto insist = [](const CallAttempt&) { return AttemptOutcome::kNotExecuted; };
+  CHECK(client.send(request, {.retry = {.classify = insist}})->status == 503);
+  CHECK(std::exchange(body, {}) == "text");
+  CHECK(server.requests.exchange(0) == 1);
   CHECK(client.send(request)->status == 503);
   CHECK(body == "text");
   wants_more = false;
@@ -150,6 +161,86 @@ TEST_CASE("a slow HTTP request times out and holds up no other", "[httplib]") {
   CHECK(client.post("/wait", "", "text/plain", {.timeout = 50ms}).status().code() == Code::kUnknownOutcome);
   std::exchange(server.release, {}).set_value();
   CHECK(slow.get().ok());
+}
+
+TEST_CASE("a host that drops connection attempts does not use up a request's time", "[httplib]") {
+  WebServer alive;
+  const DeadHost dead;
+  const HttpClient client(resolver_for_ports({dead.port(), alive.port}), {.io_timeout = 1min});
+  for (int i = 0; i < 2; ++i) CHECK(client.post("/", "x", "text/plain", {.timeout = 20s}).ok());
+  CHECK(alive.requests == 2);
+}
+
+TEST_CASE("a request's policy overrides its method and its status", "[httplib]") {
+  WebServer server;
+  const HttpClient client(resolver_for_ports({server.port}));
+  CHECK(!client.post("/broken", "", "text/plain", {.retry = {.idempotent = true}}).ok());
+  CHECK(server.requests.exchange(0) == 3);
+  CHECK(client.get("/broken", {.retry = {.idempotent = false}}).status().code() == Code::kUnknownOutcome);
+  CHECK(server.requests.exchange(0) == 1);
+  const auto by_body = [](const CallAttempt& attempt) {
+    return std::any_cast<const httplib::Response*>(attempt.response)->body == "busy"
+               ? AttemptOutcome::kNotExecuted
+               : attempt.outcome;
+  };
+  CallAttempt last;
+  CHECK(client.post("/", "busy", "text/plain", {.retry = {.classify = by_body}, .final_attempt = &last})
+            ->body == "busy");
+  CHECK(last.number == 3);
+  CHECK(last.instance->port == server.port);
+  CHECK(!last.response.has_value());
+  CHECK(!client.get("/wait", {.retry = {.attempt_timeout = 20ms}, .final_attempt = &last}).ok());
+  CHECK(last.number == 3);
+}
+
+TEST_CASE("an observer's headers are sent, and Retry-After is read", "[httplib]") {
+  struct Echo : Observer {
+    void attempt_started(CallAttempt& attempt) override {
+      attempt.headers["Echo"] = std::any_cast<const char*>(attempt.context);
+    }
+  };
+  WebServer server;
+  server.status = 429;
+  const HttpClient client(resolver_for_ports({server.port}, std::make_shared<Echo>()));
+  for (const auto& [header, expected] : {std::pair<const char*, Duration>("120", 2min),
+                                         {"99999999999999999999", 24h},
+                                         {"Fri, 31 Dec 2100 23:59:59 GMT", 24h},
+                                         {"Sun, 06 Nov 1994 08:49:37 GMT", 0s},
+                                         {"-5", 0s},
+                                         {"5 soon", 0s}}) {
+    CallAttempt last;
+    CHECK(client.get("/", {.context = header, .final_attempt = &last})->status == 429);
+    CHECK(last.retry_after == expected);
+    CHECK(last.number == (expected > 0s ? 1U : 3U));
+  }
+}
+
+TEST_CASE("a POST succeeds after a TLS server has closed the idle connection", "[httplib]") {
+  const auto handler = std::signal(SIGPIPE, SIG_IGN);
+  const std::shared_ptr<void> restore(nullptr, [handler](void*) { std::signal(SIGPIPE, handler); });
+  const std::shared_ptr<EVP_PKEY> key(EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256"), EVP_PKEY_free);
+  const std::shared_ptr<X509> certificate(X509_new(), X509_free);
+  X509_gmtime_adj(X509_getm_notBefore(certificate.get()), 0);
+  X509_gmtime_adj(X509_getm_notAfter(certificate.get()), 3600);
+  X509_set_pubkey(certificate.get(), key.get());
+  X509_sign(certificate.get(), key.get(), EVP_sha256());
+  httplib::SSLServer server(certificate.get(), key.get());
+  server.Post("/", [](const httplib::Request&, httplib::Response&) {}).set_keep_alive_timeout(2);
+  const int port = server.bind_to_any_port("127.0.0.1");
+  REQUIRE(port > 0);
+  const std::jthread thread([&] { server.listen_after_bind(); });
+  pollfd closed{-1, POLLIN, 0};
+  const auto make_client = [&](const Instance&) {
+    auto made = std::make_unique<httplib::Client>("https://127.0.0.1:" + std::to_string(port));
+    made->enable_server_certificate_verification(false);
+    made->set_socket_options([&](int socket) { closed.fd = socket; });
+    return made;
+  };
+  const HttpClient client(resolver_for_ports({port}), {.make_client = make_client});
+  CHECK(client.post("/", "x", "text/plain").ok());
+  CHECK(::poll(&closed, 1, 60'000) == 1);
+  CHECK(client.post("/", "x", "text/plain").ok());
+  server.stop();
 }
 
 TEST_CASE("invalid options of an HttpClient are refused by name", "[httplib]") {
