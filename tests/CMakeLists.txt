@@ -7,7 +7,7 @@ set(support_dir "${CMAKE_CURRENT_SOURCE_DIR}/support")
 # Part of the target e2e_programs.
 
 file(GLOB_RECURSE public_headers CONFIGURE_DEPENDS "${PROJECT_SOURCE_DIR}/include/discovery/*.h")
-list(FILTER public_headers EXCLUDE REGEX "/grpc[.]h$") # needs gRPC; tests/grpc_client/run compiles it
+list(FILTER public_headers EXCLUDE REGEX "/grpc(_attempt)?[.]h$") # needs gRPC; tests/grpc_client/run compiles it
 set(header_sources "")
 foreach(header ${public_headers})
   file(RELATIVE_PATH name "${PROJECT_SOURCE_DIR}/include" "${header}")

@@ -24,7 +24,7 @@ def headers():
         folders.sort()
         for name in sorted(files):
             # Those that include Asio are for those who have it already.
-            if name.endswith(".h") and name not in ("asio.h", "boost_asio.h", "grpc.h", "httplib.h", "openssl.h"):
+            if name.endswith(".h") and name not in ("asio.h", "boost_asio.h", "grpc.h", "grpc_attempt.h", "httplib.h", "openssl.h"):
                 yield os.path.relpath(os.path.join(folder, name), ROOT)
 
 

@@ -101,7 +101,8 @@ def check_angle(path, room, header):
         return None
     if top(header) == "openssl" and path in ("include/discovery/openssl.h", "daemon/portable/host_independence.cc"):
         return None
-    if (path, top(header)) in (("include/discovery/httplib.h", "httplib.h"), ("include/discovery/grpc.h", "grpcpp")):
+    if (path, top(header)) in (("include/discovery/httplib.h", "httplib.h"), ("include/discovery/grpc.h", "grpcpp"),
+                               ("include/discovery/grpc_attempt.h", "grpcpp"), ("examples/adapters/grpc_tls.cc", "grpcpp")):
         return None
     asio_face = path == "include/discovery/asio.h"
     if room in ("public", "examples"):
