@@ -8,3 +8,5 @@ foreach(source ${example_sources})
   target_link_libraries(example_${name} PRIVATE discovery::discovery discovery_flags PkgConfig::HTTPLIB)
 endforeach()
 target_link_libraries(example_mesh_service PRIVATE OpenSSL::SSL OpenSSL::Crypto)
+
+# adapters/ also needs gRPC and a certificate; tests/install/adapter_examples.sh builds and runs it.
