@@ -12,6 +12,12 @@ stall    one instance starts no work for 400 ms of every 2 s
 tail     1 % of the requests at every instance take 50 ms longer; hedges start after 9 ms
 cpu      instances answer at once; CPU time of the caller and Envoy, with an Asio client and with cpp-httplib
 restart  round robin without retries while all instances restart in turn, with 300 ms of draining and without
+faults   HttpClient with its defaults and a timeout of 1 s. Half a second after the warm-up, one instance starts to answer 429
+         or 503, closes its connections and drops new ones, or holds its requests for 100 ms and dies; it stays registered.
+         Each turn has a new Envoy with outlier detection, the same timeouts and attempts, a backoff of 1 ms and no retry budget.
+overload all instances answer 503 from the start; Envoy has its default retry budget. The instances count the requests.
+change   CPU time to replace one of 10,000 instances and make a call, with an open object for each and with the resolver alone
+observer CPU time per sequential call with a counting observer and without
 
 --plot needs Matplotlib (python3-matplotlib).
 """
@@ -19,6 +25,7 @@ restart  round robin without retries while all instances restart in turn, with 3
 import argparse
 import importlib
 import json
+import os
 import socket
 import subprocess
 import time
@@ -31,6 +38,8 @@ from harness.network import enter_own_namespaces
 ENVOY_PORT, FIRST_PORT, INSTANCES = 8000, 9000, 10
 ROUTES = {"slow": ("round-robin", "envoy", "default"), "stall": ("round-robin", "envoy", "default"),
           "tail": ("default", "hedged")}
+FAULTS = ("429", "503", "drop", "die")
+SCENARIOS = (*ROUTES, "cpu", "faults", "overload", "change", "observer", "restart")
 TITLES = {"slow": "One instance ten times slower", "stall": "One instance stalls", "tail": "1 % of all requests are slow"}
 STYLES = {"round-robin": ("Round robin", "#777777", ":"), "envoy": ("Envoy, least-request", "#d55e00", "--"),
           "default": ("Default policy", "#0072b2", "-"), "hedged": ("Default policy, hedged", "#009e73", "-.")}
@@ -54,12 +63,25 @@ class Totals:
         return self.ms[int(len(self.ms) * percent / 100)]
 
 
-def envoy_config() -> str:
+def envoy_resilience(fault: str) -> tuple[dict[str, Any], dict[str, Any]]:
+    """The settings of the route and of the cluster."""
+    elsewhere = "type.googleapis.com/envoy.extensions.retry.host.previous_hosts.v3.PreviousHostsPredicate"
+    retries = {"retry_on": "connect-failure,reset,gateway-error,retriable-status-codes", "retriable_status_codes": [429],
+               "num_retries": 2, "retry_back_off": {"base_interval": "0.001s"}, "host_selection_retry_max_attempts": 10,
+               "retry_host_predicate": [{"name": "previous_hosts", "typed_config": {"@type": elsewhere}}]}
+    limit: dict[str, Any] = {"retry_budget": {}} if fault == "overload" else {"max_retries": 1024}
+    return ({"timeout": "1s", "retry_policy": retries},
+            {"connect_timeout": "0.5s", "outlier_detection": {"max_ejection_percent": 50},
+             "circuit_breakers": {"thresholds": [limit]}})
+
+
+def envoy_config(fault: str) -> str:
     def address(port: int) -> dict[str, Any]:
         return {"socket_address": {"address": "127.0.0.1", "port_value": port}}
 
     filters = "type.googleapis.com/envoy.extensions.filters."
-    route = {"match": {"prefix": "/"}, "route": {"cluster": "web"}}
+    for_route, for_cluster = envoy_resilience(fault) if fault else ({}, {})
+    route = {"match": {"prefix": "/"}, "route": {"cluster": "web", **for_route}}
     manager = {"@type": filters + "network.http_connection_manager.v3.HttpConnectionManager", "stat_prefix": "web",
                "route_config": {"virtual_hosts": [{"name": "web", "domains": ["*"], "routes": [route]}]},
                "http_filters": [{"name": "router", "typed_config": {"@type": filters + "http.router.v3.Router"}}]}
@@ -67,7 +89,7 @@ def envoy_config() -> str:
     return json.dumps({"static_resources": {
         "listeners": [{"address": address(ENVOY_PORT),
                        "filter_chains": [{"filters": [{"name": "http", "typed_config": manager}]}]}],
-        "clusters": [{"name": "web", "lb_policy": "LEAST_REQUEST",
+        "clusters": [{"name": "web", "lb_policy": "LEAST_REQUEST", **for_cluster,
                       "load_assignment": {"cluster_name": "web", "endpoints": [{"lb_endpoints": endpoints}]}}]}})
 
 
@@ -77,13 +99,16 @@ class Bench:
     def __init__(self, options: argparse.Namespace) -> None:
         self.options = options
         self.fleet = subprocess.Popen([options.program, "fleet"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-        self.envoy = subprocess.Popen([options.envoy, "--config-yaml", envoy_config(), "--concurrency", "1",
-                                       "--disable-hot-restart", "--log-level", "error"])
         self.await_fleet("ready")
+        self.envoy = self.start_envoy("")
+
+    def start_envoy(self, fault: str) -> subprocess.Popen[bytes]:
+        envoy = subprocess.Popen([self.options.envoy, "--config-yaml", envoy_config(fault), "--concurrency", "1",
+                                  "--disable-hot-restart", "--log-level", "error"])
         for _ in range(300):
             with socket.socket() as probe:
                 if probe.connect_ex(("127.0.0.1", ENVOY_PORT)) == 0:
-                    return
+                    return envoy
             time.sleep(0.1)
         raise SystemExit("Envoy did not start")
 
@@ -118,6 +143,42 @@ class Bench:
             for route, totals in self.in_turns(client, ("envoy", "default"), "instant", self.options.seconds / 3).items():
                 caller, envoy = (seconds / totals.calls * 1e6 for seconds in (totals.cpu, totals.envoy_cpu))
                 print(f"cpu     {client:8}{route:8} caller {caller:.0f} us + Envoy {envoy:.0f} us per call")
+
+    def set_fault(self, fault: str) -> int:
+        """Returns the requests that the instances have received since the previous call."""
+        print(fault, file=self.fleet.stdin, flush=True)
+        assert self.fleet.stdout
+        return int(self.fleet.stdout.readline())
+
+    def faulty_turn(self, fault: str, route: str, totals: Totals) -> int:
+        """Returns the requests that the instances received."""
+        if route == "envoy":  # It must not remember the ejections of an earlier turn.
+            self.envoy.kill()
+            self.envoy.wait()
+            self.envoy = self.start_envoy(fault)
+        self.set_fault(fault if fault == "overload" else "none")
+        requests = 0
+        command = self.command("httplib", route, "faulty", self.options.seconds)
+        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as caller:
+            time.sleep(1.5)
+            if fault == "die":
+                requests += self.set_fault("hold")
+                time.sleep(0.1)
+            requests += self.set_fault(fault)
+            totals.add(caller.communicate()[0])
+        return requests + self.set_fault("none")
+
+    def fault(self, fault: str) -> None:
+        results = {route: Totals() for route in ("envoy", "default")}
+        requests = dict.fromkeys(results, 0)
+        for _ in range(self.options.rounds):
+            for route, totals in results.items():
+                requests[route] += self.faulty_turn(fault, route, totals)
+        for route, totals in results.items():
+            figures = "  ".join(f"p{percent} {totals.percentile(percent):6.1f} ms" for percent in (50, 99, 99.9))
+            retries = "" if route == "envoy" else f", {totals.extra} retries"
+            print(f"{fault:9}{route:8}{figures}  {totals.failed} of {totals.calls} calls failed, "
+                  f"{requests[route] / totals.calls - 1:.2%} more requests{retries}", flush=True)
 
     def restart(self) -> None:
         for client, how, seconds in (("asio", "drain", 5), ("httplib", "drain", 5), ("asio", "kill", 2)):
@@ -156,14 +217,14 @@ def plot(results: dict[str, dict[str, Totals]], path: str) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("program")
-    parser.add_argument("--envoy", required=True)
-    parser.add_argument("--only", action="append", choices=[*ROUTES, "cpu", "restart"])
+    parser.add_argument("--envoy", default=os.environ.get("ENVOY"), required="ENVOY" not in os.environ)
+    parser.add_argument("--only", action="append", choices=SCENARIOS)
     parser.add_argument("--rate", type=float, default=1000, help="calls per second")
     parser.add_argument("--seconds", type=float, default=6, help="of each turn")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--plot")
     options = parser.parse_args()
-    chosen = options.only or [*ROUTES, "cpu", "restart"]
+    chosen = options.only or SCENARIOS
     if options.plot and not set(chosen) & set(ROUTES):
         parser.error("--plot needs a latency scenario")
     enter_own_namespaces()
@@ -171,6 +232,13 @@ def main() -> None:
     latencies = {scenario: bench.latency(scenario) for scenario in ROUTES if scenario in chosen}
     if "cpu" in chosen:
         bench.cpu()
+    for fault in FAULTS if "faults" in chosen else ():
+        bench.fault(fault)
+    if "overload" in chosen:
+        bench.fault("overload")
+    for name in ("change", "observer"):
+        if name in chosen:
+            subprocess.run([options.program, name], check=True)
     if "restart" in chosen:
         bench.restart()
     if options.plot:

@@ -1,5 +1,7 @@
 // The servers and the callers of calls.py, which describes the method.
 //   calls_bench fleet                                  "drain" or "kill" on stdin restarts all in turn
+//                                                      other words set a fault; see Server::set_fault()
+//   calls_bench change|observer                        prints the CPU time of each variant
 //   calls_bench asio|httplib ROUTE PATH RATE SECONDS   prints the results as JSON
 
 #include <algorithm>
@@ -28,6 +30,7 @@
 #include <discovery/agent.h>
 #include <discovery/connections.h>
 #include <discovery/httplib.h>
+#include <discovery/source.h>
 
 namespace {
 
@@ -53,7 +56,9 @@ T checked(discovery::Result<T> result) {
 /// One instance. The path of a request selects its service time; requests and responses have no body.
 class Server {
  public:
-  Server(asio::io_context& io, std::uint16_t number) : number_(number), acceptor_(io), random_(number) {}
+  Server(asio::io_context& io, std::uint16_t number) : number_(number), acceptor_(io), random_(number) {
+    set_fault("none");
+  }
 
   std::uint16_t port() const { return static_cast<std::uint16_t>(kFirstPort + number_); }
   void start() {
@@ -67,6 +72,25 @@ class Server {
       if (const auto session = weak.lock()) session->socket.close();
   }
 
+  /// "overload" affects every instance; "429", "503", "drop", "hold" and "die" affect the first. Any other
+  /// word ends the fault. Returns the requests since the previous call.
+  std::size_t set_fault(const std::string& fault) {
+    if (fault_ == "drop" || fault_ == "die") {
+      queued_.reset();
+      stop();
+      start();
+    }
+    fault_ = fault == "overload" ? "503" : number_ == 0 ? fault : "";
+    response_ = "HTTP/1.1 " + (refuses() ? fault_ + " Busy" : "200 OK") + "\r\nContent-Length: 0\r\n\r\n";
+    if (fault_ == "drop" || fault_ == "die") stop();
+    if (fault_ == "drop") {  // The kernel drops connection attempts while the accept queue is full.
+      acceptor_ = tcp::acceptor(acceptor_.get_executor(), loopback(port()));
+      acceptor_.listen(0);
+      queued_.emplace(acceptor_.get_executor()).async_connect(loopback(port()), [](asio::error_code) {});
+    }
+    return std::exchange(requests_, 0);
+  }
+
  private:
   struct Session {
     explicit Session(tcp::socket accepted) : socket(std::move(accepted)), timer(socket.get_executor()) {}
@@ -75,9 +99,11 @@ class Server {
     std::string input;
   };
 
+  bool refuses() const { return fault_ == "429" || fault_ == "503"; }
+
   void accept() {
     acceptor_.async_accept([this](asio::error_code error, tcp::socket socket) {
-      if (error) return;
+      if (error || fault_ == "drop" || fault_ == "die") return;
       socket.set_option(tcp::no_delay(true));
       const auto session = std::make_shared<Session>(std::move(socket));
       sessions_.push_back(session);
@@ -92,9 +118,7 @@ class Server {
                              if (error) return;
                              session->timer.expires_at(completion(std::exchange(session->input, {})));
                              session->timer.async_wait([this, session](asio::error_code failed) {
-                               constexpr std::string_view kResponse =
-                                   "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n";
-                               asio::write(session->socket, asio::buffer(kResponse), failed);
+                               asio::write(session->socket, asio::buffer(response_), failed);
                                if (!failed) serve(session);
                              });
                            });
@@ -104,7 +128,9 @@ class Server {
     const auto is = [&](std::string_view path) {
       return request.substr(request.find(' ') + 1).starts_with(path);
     };
-    if (is("/instant")) return {};
+    ++requests_;
+    if (is("/instant") || refuses()) return {};
+    if (fault_ == "hold") return Steady::now() + 1s;
     double ms = std::lognormal_distribution(std::log(5.0), 0.25)(random_);
     if (is("/slow") && number_ == 0) ms *= 10;
     if (is("/tail") && std::bernoulli_distribution(0.01)(random_)) ms += 50;
@@ -120,6 +146,9 @@ class Server {
   std::mt19937_64 random_;
   std::array<Steady::time_point, 8> busy_until_{};  // of each simulated worker
   std::vector<std::weak_ptr<Session>> sessions_;
+  std::string fault_, response_;
+  std::optional<tcp::socket> queued_;
+  std::size_t requests_ = 0;
 };
 
 void run_fleet() {
@@ -143,6 +172,14 @@ void run_fleet() {
   const auto on_loop = [&](const auto& task) { asio::post(io, asio::use_future(task)).get(); };
   std::cout << "ready" << std::endl;
   for (std::string command; std::getline(std::cin, command);) {
+    if (command != "drain" && command != "kill") {
+      std::size_t requests = 0;
+      on_loop([&] {
+        for (const auto& server : servers) requests += server->set_fault(command);
+      });
+      std::cout << requests << std::endl;
+      continue;
+    }
     for (std::size_t i = 0; i < kInstances; ++i) {
       if (command == "drain") checked(registrations[i].drain(300ms).get());
       on_loop([&] { servers[i]->stop(); });
@@ -319,7 +356,9 @@ void call_with_httplib(const Run& run) {
   if (route.resolver) balanced.emplace(*std::move(route.resolver));
   Load load(run.rate, run.seconds);
   std::atomic<std::size_t> next = 0;
-  std::vector<std::jthread> threads(16);
+  const bool faulty = run.path == "/faulty";
+  const discovery::Routing routing{.timeout = faulty ? 1s : 0s};
+  std::vector<std::jthread> threads(faulty ? 128 : 16);  // enough that stuck calls delay no others
   for (std::jthread& thread : threads) {
     thread = std::jthread([&] {
       httplib::Client envoy("127.0.0.1", kEnvoyPort);
@@ -328,12 +367,70 @@ void call_with_httplib(const Run& run) {
       const auto is_ok = [](const auto& response) { return response && response->status == 200; };
       for (std::size_t call = next++; call < load.size(); call = next++) {
         std::this_thread::sleep_until(load.due(call));
-        load.record(call, balanced ? is_ok(balanced->get(run.path)) : is_ok(envoy.Get(run.path)));
+        load.record(call, balanced ? is_ok(balanced->get(run.path, routing)) : is_ok(envoy.Get(run.path)));
       }
     });
   }
   threads.clear();
   load.print(balanced ? balanced->resolver().stats() : discovery::ResolverStats());
+}
+
+/// Runs two variants in turns, and prints the median CPU time of each.
+void compare_cpu(const char* title, int batch, const std::function<bool(bool second)>& run) {
+  constexpr std::size_t kTurns = 101;
+  std::array<std::vector<double>, 2> us;
+  for (std::size_t turn = 0; turn < 2 * kTurns; ++turn) {
+    const std::clock_t before = std::clock();
+    for (int i = 0; i < batch; ++i)
+      if (!run(turn % 2 == 1)) throw std::runtime_error("a call failed");
+    us[turn % 2].push_back(static_cast<double>(std::clock() - before) * 1e6 / CLOCKS_PER_SEC / batch);
+  }
+  for (auto& each : us) std::ranges::sort(each);
+  const double without = us[0][kTurns / 2], with = us[1][kTurns / 2];
+  std::cout << title << ": " << with << " us with, " << without << " us without, ratio " << with / without
+            << '\n';
+}
+
+discovery::Status no_work(const discovery::Instance& /*instance*/) { return {}; }
+
+void measure_change() {
+  std::size_t next_id = 0;
+  const auto make = [&] {
+    return std::make_shared<discovery::Instance>(
+        discovery::Instance{.id = std::to_string(next_id++), .address = "127.0.0.1"});
+  };
+  discovery::Instances all(10'000);
+  std::ranges::generate(all, make);
+  discovery::InstancePublisher for_resolver, for_pools;
+  discovery::Resolver resolver(for_resolver.watch());
+  const discovery::Connections<discovery::Instance> pools(
+      discovery::Resolver(for_pools.watch()),
+      [](const discovery::Instance& instance) { return std::make_shared<discovery::Instance>(instance); });
+  for_pools.publish(all);
+  for (const auto& instance : all) checked(pools.get(*instance));
+  std::mt19937_64 random(1);
+  compare_cpu("change   Connections", 1, [&](bool pooled) {
+    if (!pooled) all[random() % all.size()] = make();
+    (pooled ? for_pools : for_resolver).publish(all);
+    return (pooled ? pools.call(no_work) : resolver.call(no_work)).ok();
+  });
+}
+
+void measure_observer() {
+  struct Counter : discovery::Observer {
+    void attempt_started(discovery::CallAttempt& /*attempt*/) override { ++started; }
+    void attempt_ended(const discovery::CallAttempt& /*attempt*/) override { ++ended; }
+    std::atomic<std::uint64_t> started = 0, ended = 0;
+  };
+  const Route route("default");
+  const auto watch = route.agent->registry().watch("web");
+  const discovery::HttpClient plain{discovery::Resolver(watch)};
+  const discovery::HttpClient observed(
+      discovery::Resolver(watch, nullptr, {.observer = std::make_shared<Counter>()}));
+  compare_cpu("observer HTTP request", 200,
+              [&](bool counts) { return (counts ? observed : plain).get("/instant").ok(); });
+  compare_cpu("observer empty function", 2000,
+              [&](bool counts) { return (counts ? observed : plain).resolver().call(no_work).ok(); });
 }
 
 }  // namespace
@@ -343,6 +440,8 @@ int main(int argc, char** argv) try {
   const std::vector<std::string> words(argv + 1, argv + argc);
   if (words.size() == 1 && words[0] == "fleet") {
     run_fleet();
+  } else if (words.size() == 1 && (words[0] == "change" || words[0] == "observer")) {
+    words[0] == "change" ? measure_change() : measure_observer();
   } else if (words.size() == 5 && (words[0] == "asio" || words[0] == "httplib")) {
     (words[0] == "asio" ? call_with_asio
                         : call_with_httplib)({words[1], words[2], std::stod(words[3]), std::stod(words[4])});
