@@ -1,6 +1,10 @@
 // Balanced requests over TLS. Each instance's certificate must be valid for the service's name.
 //   https CERTIFICATE KEY NAME      the certificate is self-signed, so it is also the authority
 
+#ifndef CPPHTTPLIB_OPENSSL_SUPPORT
+#define CPPHTTPLIB_OPENSSL_SUPPORT
+#endif
+
 #include <csignal>
 #include <iostream>
 #include <thread>

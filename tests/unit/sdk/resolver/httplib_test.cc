@@ -1,3 +1,7 @@
+#ifndef CPPHTTPLIB_OPENSSL_SUPPORT
+#define CPPHTTPLIB_OPENSSL_SUPPORT
+#endif
+
 #include <poll.h>
 
 #include <atomic>
