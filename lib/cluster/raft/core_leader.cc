@@ -22,7 +22,7 @@ void Core::lead() {
   append(EntryType::kNoop, founding_identity());  // with it all that was there before becomes committed
   meet_members();
   // Each founder writes the first entry by itself, so log matching does not show that they are equal.
-  if (log_.configuration_index() == 1 && !followers_.empty() && claim().id != 0)
+  if (log_.configuration_index() == 1 && !followers_.empty() && options_.new_cluster_id != 0)
     append(EntryType::kConfiguration, encode(configuration()));
   term_start_ = log_.last().index;
   send_heartbeats();

@@ -12,6 +12,20 @@ namespace {
 constexpr std::string_view kSnapshots = "snapshots";
 constexpr std::string_view kStopped = "the server has stopped";
 
+/// Whether the message has a first leader's copy of its members, and these differ from the log's.
+bool replaces_founders(const Log& log, const Message& message) {
+  constexpr Index kCopyOfFounders = 3;
+  const auto* request = std::get_if<AppendRequest>(&message.body);
+  if (request == nullptr || log.configuration_index() != 1 || !dates_from_founding(message.cluster.id))
+    return false;
+  return std::ranges::any_of(request->entries, [&](const Entry& entry) {
+    if (entry.index != kCopyOfFounders || entry.type != EntryType::kConfiguration) return false;
+    const Result<Configuration> members = decode_configuration(entry.data);
+    return members.ok() && log.configuration().servers.size() > 1 &&
+           !std::ranges::is_permutation(members->servers, log.configuration().servers);
+  });
+}
+
 }  // namespace
 
 SnapshotMeta Node::meta_of(const SnapshotMark& mark) {
@@ -131,6 +145,9 @@ void Node::receive(Message message) {
 
 void Node::deliver(Message message) {
   if (!broken_.ok()) return;
+  if (replaces_founders(core_->log(), message))
+    note(Level::kWarn, "this server was bootstrapped with other members than the leader " + message.from +
+                           ", whose list now applies; check its IDs and addresses");
   if (auto* snapshot = std::get_if<SnapshotRequest>(&message.body)) {
     if (!admits(message)) return refuse(message);  // it may have joined a cluster during the transfer
     snapshot->committed = staged_files_ == nullptr;

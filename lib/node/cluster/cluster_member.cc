@@ -267,7 +267,15 @@ void ClusterMember::announce_cluster(Pools& pools) const {
   std::vector<std::string> ids;
   for (const raft::Server& server : core().configuration().servers) ids.push_back(server.id);
   if (ids.empty()) ids.push_back(core().options().id);  // an empty list would vouch for every server
-  pools.set_cluster(cluster_id(), std::move(ids));
+  std::string id = cluster_id();
+  if (id.empty() && pools_ != nullptr) {
+    // The leader may have removed this server before it heard that the ID in its log was committed.
+    const std::string proposed = raft::format_cluster_id(core().log().identity().id);
+    for (const auto& known : server::known_servers(*this, parts_.config.datacenter)) {
+      if (known.agent.cluster == proposed) id = proposed;
+    }
+  }
+  pools.set_cluster(id, std::move(ids));
 }
 
 void ClusterMember::set_pools(Pools* pools) {
@@ -300,6 +308,10 @@ void ClusterMember::on_member(gossip::PoolKind pool, const gossip::Member& membe
     });
   }
   if (server_ != nullptr) server_->on_member(member.name);
+  if (log_ == nullptr || core().cluster_id() != 0 || core().log().identity().id == 0) return;
+  parts_.env.post(lifetime_.guard([this] {
+    if (pools_ != nullptr) announce_cluster(*pools_);
+  }));
   begin_cluster();
 }
 

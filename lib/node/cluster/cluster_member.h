@@ -24,6 +24,7 @@
 #include "lib/cluster/server/log/raft_log.h"
 #include "lib/cluster/server/requests/caller_backend.h"
 #include "lib/cluster/server/server.h"
+#include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/env/env.h"
 #include "lib/node/cluster/guarded_calls.h"
 #include "lib/node/cluster/pools.h"
@@ -188,6 +189,7 @@ class ClusterMember final : public server::Neighbours, public rpc::ServerCalls {
   bool seeks_cluster_ = false;  ///< it founds a cluster alone only if `retry_join` finds none
   bool leaves_ = false;
   const std::unique_ptr<env::Timer> timer_, leaving_, draining_;
+  base::Lifetime lifetime_;
   UniqueFunction<void()> drained_;
 };
 

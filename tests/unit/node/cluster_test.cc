@@ -211,6 +211,17 @@ TEST_CASE("a server that bootstrapped with other members gets the leader's", "[n
   CHECK(fleet.get(0, "a") == "1");
 }
 
+TEST_CASE("a server that the first leader knows by a former ID becomes a voter", "[node][cluster]") {
+  Fleet fleet(GENERATE(range(1U, 7U)));
+  for (std::size_t at = 0; at < 2; ++at) fleet.config_of(at).node_id = fleet.agent(at).facts().node_id;
+  fleet.crash_before_election();
+  fleet.wipe(2);
+  for (std::size_t at = 0; at < 3; ++at) fleet.restart(at);
+  REQUIRE(fleet.eventually([&] { return fleet.put(1, "a", "1").ok(); }));
+  fleet.eventually([&] { return fleet.cluster_defect().empty(); });
+  CHECK(fleet.cluster_defect() == "");
+}
+
 TEST_CASE("a leader that has stood still answers nothing from what it had", "[node][cluster]") {
   Fleet fleet(7);
   const std::size_t leader = fleet.await_leader();

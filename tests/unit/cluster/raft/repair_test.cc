@@ -166,6 +166,8 @@ TEST_CASE("A founder that was given other members gets the leader's", "[raft][re
   REQUIRE(world.start(2).ok());
   REQUIRE(world.agreed("one "));
   CHECK(odd.node->core().configuration() == members);
+  CHECK(world.has_logged(2, "bootstrapped with other members"));
+  CHECK_FALSE(world.has_logged(1, "bootstrapped with other members"));
 
   world.simulation.run_for(1s);
   world.stop(2);
