@@ -347,8 +347,19 @@ def check_cached_tokens():
     server.write(record, None, "DELETE")
     replaced = client.ask("PUT", "agent/service/register?replace-existing-checks", {"Name": "web"}, token=secret)
     expect("a registration that replaces the checks", replaced.status, 403)
+    failing = {"CheckID": "failing", "TTL": "1h"}
+    for kind, body in ("service", {"Name": "other", "Check": failing}), ("check", {"Name": "failing", "TTL": "1h"}):
+        record, secret = cached_token()
+        server.write(record, None, "DELETE")
+        expect(f"a {kind} that takes a check away", client.ask("PUT", f"agent/{kind}/register", body, secret).status, 403)
     _, secret = cached_token()
     server.process.kill()
+    for path in "service/register?replace-existing-checks", "check/deregister/failing":
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            late = pool.submit(client.ask, "PUT", f"agent/{path}", {"Name": "web"}, secret)
+            concurrent.futures.wait([late], 0.7)
+            client.write("agent/service/register", {"Name": "web", "Check": failing}, token=secret)
+        expect(f"{path} does not undo a later registration", list(client.ask("GET", "agent/checks").value), ["failing"])
     with concurrent.futures.ThreadPoolExecutor() as pool:
         late = pool.submit(client.ask, "PUT", "agent/service/register?replace-existing-checks", {"Name": "web"}, secret)
         concurrent.futures.wait([late], 0.7)

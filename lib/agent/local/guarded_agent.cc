@@ -87,27 +87,41 @@ Async<Unit> as_verified_caller(const Callers& callers, const Call& call,
                          }));
 }
 
+std::string id_of(const model::ServiceSpec& spec) {
+  return spec.service.id.empty() ? spec.service.name.str() : spec.service.id.str();
+}
+
+/// Whether registering this check takes it away from another service, or from the node.
+bool moves_check(NodeAgent& agent, const std::string& id, std::string_view service_id) {
+  const Result<model::CheckPtr> found = now(agent.find_check(id));
+  return found.ok() && *found && (*found)->service_id != service_id;
+}
+
 /// A registration that removes checks needs a verified token, as their deregistration does.
-bool removes_checks(NodeAgent& agent, model::ServiceSpec spec, const std::string& id) {
-  spec.service.id = id;
-  std::vector<std::string> removed = agent.check_ids(id);
-  for (std::size_t at = 0; at < spec.checks.size(); ++at) std::erase(removed, check_id_of(spec, at));
+bool removes_checks(NodeAgent& agent, const model::ServiceSpec& spec) {
+  const std::string id = id_of(spec);
+  std::vector<std::string> removed;
+  if (spec.replace_existing_checks && !id.empty()) removed = agent.check_ids(id);
+  for (std::size_t at = 0; at < spec.checks.size(); ++at) {
+    const std::string check = check_id_of(spec, at);
+    if (moves_check(agent, check, id)) return true;
+    std::erase(removed, check);
+  }
   return !removed.empty();
+}
+
+Status overtaken_by_later_write() {
+  return {Code::kUnavailable, "a later request changed the registration while the token was being verified"};
 }
 
 /// Calls `next(spec)` if `permit(who, spec)` succeeds.
 template <class Permit, class Next>
 Async<Unit> as_registrant(const Callers& callers, const Call& call, NodeAgent& agent, model::ServiceSpec spec,
                           const Permit& permit, const Next& next) {
-  const std::string id = spec.service.id.empty() ? spec.service.name.str() : spec.service.id.str();
-  if (spec.replace_existing_checks && !id.empty() && removes_checks(agent, spec, id)) {
+  if (removes_checks(agent, spec)) {
     return as_verified_caller(
         callers, call, [permit, spec](const Identity& who) { return permit(who, spec); },
-        [next, spec, id, &agent]() -> Async<Unit> {
-          if (now(agent.service(id, {}, {}, {})).ok()) return next(spec);
-          return Status(Code::kUnavailable,
-                        "the service was deregistered while the token was being verified");
-        });
+        [next, spec] { return next(spec); });
   }
   return as_caller<Unit>(callers, call, [permit, next, spec = std::move(spec)](const Identity& who) mutable {
     const Status status = permit(who, spec);
@@ -177,42 +191,69 @@ Async<Unit> GuardedAgent::may_register_sidecar(model::ServiceSpec parent, Call c
 
 Async<Unit> GuardedAgent::register_service(model::ServiceSpec spec, Call call) {
   if (spec.token.empty()) spec.token = call.token;  // the catalog is told in the caller's name
-  const auto add = [this, call](model::ServiceSpec permitted) {
-    if (!permitted.sidecar) return agent_.register_service(std::move(permitted), call);
+  std::vector<std::string> subjects{"service " + id_of(spec)};
+  for (std::size_t at = 0; at < spec.checks.size(); ++at)
+    subjects.push_back("check " + check_id_of(spec, at));
+  const auto apply = [this, call, ticket = std::make_shared<WriteOrder::Ticket>(order_, subjects)](
+                         model::ServiceSpec permitted) -> Async<Unit> {
+    if (ticket->overtaken() && (permitted.replace_existing_checks || removes_checks(agent_, permitted)))
+      return overtaken_by_later_write();
+    ticket->note_applied();
+    return agent_.register_service(std::move(permitted), call);
+  };
+  const auto add = [this, call, apply](model::ServiceSpec permitted) {
+    if (!permitted.sidecar) return apply(std::move(permitted));
     Async<Unit> sidecar = may_register_sidecar(permitted, call);
-    return base::and_then_at_once<Unit>(std::move(sidecar),
-                                        [this, permitted = std::move(permitted), call](Unit) mutable {
-                                          return agent_.register_service(std::move(permitted), call);
-                                        });
+    return base::and_then_at_once<Unit>(
+        std::move(sidecar),
+        [apply, permitted = std::move(permitted)](Unit) mutable { return apply(std::move(permitted)); });
   };
   return as_registrant(callers_, call, agent_, std::move(spec),
                        std::bind_front(&GuardedAgent::may_register, this), add);
 }
 
 Async<Unit> GuardedAgent::deregister_service(std::string id, Call call) {
-  return as_caller<Unit>(callers_, call, [this, id, call](const Identity& who) -> Async<Unit> {
-    const Status status = may_use_service(who, Access::kWrite, id, unknown_service);
-    return status.ok() ? agent_.deregister_service(id, call) : Async<Unit>(status);
+  const auto ticket = std::make_shared<WriteOrder::Ticket>(order_, std::vector{"service " + id});
+  return as_caller<Unit>(callers_, call, [this, id, call, ticket](const Identity& who) -> Async<Unit> {
+    if (Status status = may_use_service(who, Access::kWrite, id, unknown_service); !status.ok())
+      return status;
+    ticket->note_applied();
+    return agent_.deregister_service(id, call);
   });
 }
 
 Async<Unit> GuardedAgent::register_check(model::CheckSpec spec, Call call) {
   if (spec.token.empty()) spec.token = call.token;
-  return as_caller<Unit>(
-      callers_, call, [this, spec = std::move(spec), call](const Identity& who) mutable -> Async<Unit> {
-        Status status = spec.service_id.empty()
-                            ? who.require(Resource::kNode, Access::kWrite, node_)
-                            : may_use_service(who, Access::kWrite, spec.service_id, unknown_service_of_check);
-        if (status.ok())
-          status = may_use_check(who, Access::kWrite, spec.id.empty() ? spec.name : spec.id, true);
-        return status.ok() ? agent_.register_check(std::move(spec), call) : Async<Unit>(status);
-      });
+  const std::string id = spec.id.empty() ? spec.name : spec.id;
+  const bool moves = moves_check(agent_, id, spec.service_id);
+  const auto permit = [this, id, service = spec.service_id](const Identity& who) {
+    const Status status = service.empty()
+                              ? who.require(Resource::kNode, Access::kWrite, node_)
+                              : may_use_service(who, Access::kWrite, service, unknown_service_of_check);
+    return status.ok() ? may_use_check(who, Access::kWrite, id, true) : status;
+  };
+  const auto ticket = std::make_shared<WriteOrder::Ticket>(order_, std::vector{"check " + id});
+  const auto apply = [this, spec = std::move(spec), call, ticket, moves]() -> Async<Unit> {
+    if (moves && ticket->overtaken()) return overtaken_by_later_write();
+    ticket->note_applied();
+    return agent_.register_check(spec, call);
+  };
+  if (moves) return as_verified_caller(callers_, call, permit, apply);
+  return as_caller<Unit>(callers_, call, [permit, apply](const Identity& who) {
+    const Status status = permit(who);
+    return status.ok() ? apply() : Async<Unit>(status);
+  });
 }
 
 Async<Unit> GuardedAgent::deregister_check(std::string id, Call call) {
+  const auto ticket = std::make_shared<WriteOrder::Ticket>(order_, std::vector{"check " + id});
   return as_verified_caller(
       callers_, call, [this, id](const Identity& who) { return may_use_check(who, Access::kWrite, id); },
-      [this, id, call] { return agent_.deregister_check(id, call); });
+      [this, id, call, ticket]() -> Async<Unit> {
+        if (ticket->overtaken()) return overtaken_by_later_write();
+        ticket->note_applied();
+        return agent_.deregister_check(id, call);
+      });
 }
 
 Async<Unit> GuardedAgent::update_check(std::string id, std::string status, std::string output, Call call) {

@@ -7,6 +7,7 @@
 
 #include <discovery/async.h>
 
+#include "lib/agent/local/write_order.h"
 #include "lib/model/acl/identity.h"
 #include "lib/model/agent/check_spec.h"
 #include "lib/model/agent/event.h"
@@ -65,6 +66,7 @@ class GuardedAgent final : public model::LocalAgent {
   const Callers callers_;
   const std::string node_;
   const bool conceal_;
+  WriteOrder order_;
 };
 
 /// Events for those only who may fire or see them. Likewise.
