@@ -27,8 +27,8 @@ void RateLimiter::reset(double rate, double burst) {
 void RateLimiter::set_rate(Duration now, double rate) {
   const std::lock_guard lock(mutex_);
   refill(now);
-  // The last reservation keeps its time, and so does the token that follows it.
-  if (tokens_ < 1 && rate_ > 0 && rate > 0 && rate != rate_) tokens_ = 1 - (1 - tokens_) * rate / rate_;
+  // The last reservation keeps its time.
+  if (tokens_ < 0 && rate_ > 0 && rate > 0) tokens_ *= rate / rate_;
   rate_ = rate;
 }
 

@@ -48,8 +48,15 @@ TEST_CASE("reservations queue up to the longest wait") {
   CHECK(limiter.reserve(1s, 200ms) == 200ms);
   CHECK_FALSE(limiter.reserve(1s, 200ms));
   limiter.set_rate(1s, 100);
-  CHECK(limiter.reserve(1s, 1s) == 300ms);
-  CHECK(limiter.reserve(1s, 1s) == 310ms);
+  CHECK(limiter.reserve(1s, 1s) == 210ms);
+  CHECK(limiter.reserve(1s, 1s) == 220ms);
+}
+
+TEST_CASE("a higher rate applies to the next token") {
+  RateLimiter limiter(0.001, 1);
+  CHECK(limiter.allow(1s));
+  limiter.set_rate(1s, 50);
+  CHECK(limiter.reserve(1s, 1s) == 20ms);
 }
 
 TEST_CASE("threads share a rate limiter's tokens") {
