@@ -16,12 +16,26 @@ bool is_refusal(const Status& status) {
   return acl::is_denial(status) && base::reason_of(status) != base::Reason::kAclsDisabled;
 }
 
-/// A secret is easily mistaken for the ID of any ACL record.
-bool may_name_secret(const Event& event) {
-  const model::Activity& activity = event.activity;
-  const bool is_acl =
-      activity.operation.starts_with("acl.") || event.request.find(" /v1/acl/") != std::string::npos;
-  return activity.may_name_secret || (is_acl && base::is_uuid(activity.target));
+/// Abbreviates each UUID that follows `prefix`, which may be empty.
+void abbreviate_uuids(std::string& text, std::string_view prefix) {
+  constexpr std::size_t kUuidBytes = 36;
+  for (std::size_t at = text.find(prefix); at < kMaxNameBytes; at = text.find(prefix, at + 1)) {
+    const std::string_view id = std::string_view(text).substr(at + prefix.size(), kUuidBytes);
+    if (base::is_uuid(id)) text.replace(at + prefix.size(), kUuidBytes, model::abbreviated(id));
+  }
+}
+
+/// A secret is easily mistaken for the ID of an ACL record, or appended to a URL with the wrong separator.
+void hide_secrets(Event& event, bool succeeded) {
+  model::Activity& activity = event.activity;
+  for (std::string* name : {&activity.target, &event.datacenter, &event.permission})
+    abbreviate_uuids(*name, "token=");
+  if (succeeded || activity.target.empty()) return;
+  if (activity.may_name_secret) {
+    activity.target = model::abbreviated(activity.target);
+  } else if (activity.operation.starts_with("acl.") || event.request.find(" /v1/acl/") != std::string::npos) {
+    abbreviate_uuids(activity.target, {});
+  }
 }
 
 }  // namespace
@@ -68,8 +82,7 @@ void Entry::finish_as(std::string_view result, std::string error) {
   if (result != "denied" && (activity.operation.empty() || activity.routine)) return;
   try {
     if (activity.operation.empty()) activity.operation = "read";
-    if (result != "ok" && may_name_secret(event_) && !activity.target.empty())
-      activity.target = model::abbreviated(activity.target);
+    hide_secrets(event_, result == "ok");
     event_.result = result;
     event_.error = std::move(error);
     identify();

@@ -204,6 +204,9 @@ def check_secrets(leader, secret):
     line(f"{leader}.audit", operation="snapshot.save", request="Snapshot", result="ok")
     for path in (f"acl/token/{secret}/clone", f"acl/policy/{secret}", "acl/token", "acl/token/not-a-token"):
         ask("PUT", path, {"AccessorID": secret, "Name": "n"})
+    for path in (f"acl/policy/{secret}%20", f"acl/role/{secret}/", f"kv/x?dc=dc1?token={secret}", f"kv/x&token={secret}"):
+        ask("DELETE", path)
+        ask("DELETE", path, token="")
     ask("PUT", "kv/after-secrets", "x")
     line(target="after-secrets")  # lines are written in the background
     for text in (secret, "not-a-token"):

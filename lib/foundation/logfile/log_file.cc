@@ -106,7 +106,11 @@ Status LogFile::append(std::string_view& lines) {
   // An empty file is kept: on a full disk, a series of them would displace all that have content.
   if (due && written_ == 0) begun_ = options_.clock();
   if (due && written_ > 0) rotate();
-  if (Status status = file_.number < 0 ? begin() : Status(); !status.ok()) return status;
+  if (file_.number < 0) {
+    std::error_code ignored;  // begin() reports the cause
+    fs::create_directories(fs::path(current_).parent_path(), ignored);
+    if (Status status = begin(); !status.ok()) return status;
+  }
   if (!disk_.has_room(file_.number, lines.size())) {
     return {Code::kUnavailable,
             "cannot write the log file " + current_ + ": the remaining disk space is reserved for Raft"};

@@ -42,7 +42,8 @@ std::string redacted(std::string_view text, std::string_view target) {
   }
   constexpr std::size_t kShortestSecret = 4;  // a shorter tail would match within ordinary words
   while (!text.empty() && shown.size() < kMaxLoggedBytes) {
-    std::size_t hidden = hides_uuids && base::is_uuid(text.substr(0, kUuidBytes)) ? kUuidBytes : 0;
+    const bool may_be_secret = hides_uuids || shown.ends_with("token=");
+    std::size_t hidden = may_be_secret && base::is_uuid(text.substr(0, kUuidBytes)) ? kUuidBytes : 0;
     if (hidden == 0 && tail.size() >= kShortestSecret && text.starts_with(tail)) hidden = tail.size();
     shown += hidden > 0 ? model::abbreviated(text.substr(0, hidden)) : std::string(1, text.front());
     text.remove_prefix(std::max<std::size_t>(hidden, 1));

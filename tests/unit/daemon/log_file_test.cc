@@ -59,6 +59,16 @@ TEST_CASE("the active log file has the configured name", "[log]") {
   CHECK((fs::status(folder.path / "a.log").permissions() & fs::perms::others_all) == fs::perms::none);
 }
 
+TEST_CASE("a log continues after its directory is deleted", "[log]") {
+  Folder folder;
+  fs::create_directory(folder.path / "dir");
+  auto log = LogFile::open(folder.options("dir/a.log"));
+  REQUIRE(log.ok());
+  fs::remove_all(folder.path / "dir");
+  log->write("later\n");
+  CHECK(folder.text("dir/a.log") == "later\n");
+}
+
 TEST_CASE("a log file that is long enough has a successor", "[log]") {
   Folder folder;
   auto options = folder.options("a.log");
