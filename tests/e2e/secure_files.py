@@ -143,6 +143,15 @@ def check_directory_of_0_3():
     wait_for("three nodes", lambda: len(call("127.0.0.21", "catalog/nodes", token=token) or []) == 3)
     expect("the audit log follows -data-dir", os.path.exists("client-1/audit/audit.json"))
     expect("own settings win", {"audit", "backups"} & set(os.listdir("server-2")), set())
+    check_client_without_files(token)
+
+
+def check_client_without_files(token):
+    process.run("mount", "--bind", "-o", "ro", "old", "old")
+    before = len(call("127.0.0.11", "acl/tokens", token=token))
+    expect("the status", cli("secure", "-add-client", "-http-addr=127.0.0.11:8500", "old", "127.0.0.22")[0], 1)
+    expect("no token is left behind", len(call("127.0.0.11", "acl/tokens", token=token)), before)
+    process.run("umount", "-l", "old")
 
 
 def scenario():

@@ -35,9 +35,8 @@ Status retry(const std::function<Result<ApiResponse>()>& send) {
 
 /// Returns the secret of a new token that registers one node and answers DNS.
 Result<std::string> create_client_token(ApiClient& client, const std::string& node,
-                                        const std::string& datacenter) {
+                                        const std::string& datacenter, const std::string& accessor) {
   env::SystemRandom random;
-  const std::string accessor = env::random_uuid(random);
   std::string secret = env::random_uuid(random);
   const ApiRequest request{.method = "PUT",
                            .path = "/v1/acl/token",
@@ -133,10 +132,19 @@ class Secure final : public Command {
     }
     Result<ApiClient> client = ApiClient::create(*std::move(api));
     if (!client.ok()) return client.status();
-    return secure::add_agents(context, root, false, rest,
-                              [&](const std::string& node, const std::string& datacenter) {
-                                return create_client_token(*client, node, datacenter);
-                              });
+    env::SystemRandom random;
+    std::string last_node, last_accessor;
+    Status status = secure::add_agents(context, root, false, rest,
+                                       [&](const std::string& node, const std::string& datacenter) {
+                                         last_node = node;
+                                         last_accessor = env::random_uuid(random);
+                                         return create_client_token(*client, node, datacenter, last_accessor);
+                                       });
+    // No file holds the secret of that token.
+    if (std::error_code error; !status.ok() && !last_node.empty() &&
+                               !std::filesystem::exists(root + "/" + last_node, error) && !error)
+      (void)client->send({.method = "DELETE", .path = "/v1/acl/token/" + last_accessor});
+    return status;
   }
 
   HttpOptions http_;
