@@ -4,13 +4,14 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <numeric>
 
 #include <discovery/types.h>
 
 namespace discovery::balance {
 
 /// Limits a client's retries to `ratio` of its calls, or to `per_second` if that is more. Unused retries
-/// last up to kKeptSeconds. Reads no clock. Threads: a value.
+/// last up to kKeptSeconds, or until retries keep failing. Reads no clock. Threads: a value.
 class RetryBudget {
  public:
   static constexpr std::size_t kKeptSeconds = 10;
@@ -43,7 +44,22 @@ class RetryBudget {
     return true;
   }
 
+  /// Records an attempt that did not fail.
+  void note_success() noexcept { failed_retries_ = std::max(failed_retries_ - ratio_, 0.0); }
+
+  /// Records a retry that reached an instance and failed. The savings are meant for a burst, as when an
+  /// instance dies. In an overload they would multiply the load, so they are dropped, and later calls repay
+  /// the retries that showed it. A ratio of 1 or more accepts such load.
+  void note_failed_retry() noexcept {
+    if (ratio_ >= 1 || ++failed_retries_ < kFailuresToDropSavings) return;
+    const auto saved = static_cast<double>(std::reduce(earned_.begin(), earned_.end()));
+    fraction_ -= std::min(saved, failed_retries_);
+    failed_retries_ = 0;
+    earned_ = {};
+  }
+
  private:
+  static constexpr double kFailuresToDropSavings = 20;
   static constexpr double kOne = 1 - 1e-9;  // five fifths may be a little less than one
   static constexpr double kMaxRate = 1e9;
   static double clamped(double rate) noexcept { return rate > 0 ? std::min(rate, kMaxRate) : 0; }  // also NaN
@@ -65,6 +81,7 @@ class RetryBudget {
   double reserve_;       // the retries that time has added
   double fraction_ = 0;  // of the next earned retry; negative while calls repay the reserve
   std::array<std::uint64_t, kKeptSeconds> earned_{};  // by second, the oldest first
+  double failed_retries_ = 0;                         // less `ratio_` for each success
   Duration at_{};
 };
 

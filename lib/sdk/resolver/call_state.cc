@@ -102,6 +102,9 @@ void CallState::abandon(OpenAttempt& open, Status status, Evidence evidence) con
 void CallState::report(const OpenAttempt& open, const CallOutcome& outcome) const noexcept {
   if (resolver_.process.inherited()) return;
   resolver_.done(open.picked, outcome, open.attempt.status);
+  if (open.attempt.number > 1 && is_failure(open.attempt.outcome) &&
+      open.attempt.outcome != AttemptOutcome::kNotExecuted)
+    resolver_.note_failed_retry();
   if (!resolver_.options.observer) return;
   resolver_.announce();
   try {

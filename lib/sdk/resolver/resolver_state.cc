@@ -148,7 +148,10 @@ void ResolverState::done(const Picked& picked, CallOutcome outcome, const Status
   picked.record->totals.close(outcome);
   totals_.close(outcome);
   if (!outcome.known) return;
-  if (outcome.ok) picked.record->losses = 0;
+  if (outcome.ok) {
+    picked.record->losses = 0;
+    budget_.note_success();
+  }
   tier.failures = outcome.ok ? 0 : std::min(tier.failures + 1, kFailuresToSuspend);
   tier.next_probe = outcome.now + kSuspendedProbeInterval;
 }
@@ -206,6 +209,11 @@ bool ResolverState::spend(Counter granted, Counter refused, Duration now) {
   const bool affordable = budget_.spend(now);
   ++(stats_.*(affordable ? granted : refused));
   return affordable;
+}
+
+void ResolverState::note_failed_retry() noexcept {
+  const std::lock_guard lock(mutex_);
+  budget_.note_failed_retry();
 }
 
 void ResolverState::count(Counter counter) {

@@ -97,6 +97,8 @@ class ResolverState {
   std::uint64_t admit(Counter counter, Duration now);
   /// Takes a retry from the budget if there is one, and counts the result.
   bool spend(Counter granted, Counter refused, Duration now);
+  /// See RetryBudget::note_failed_retry().
+  void note_failed_retry() noexcept;
   void count(Counter counter);
   ResolverStats stats() const;
   std::vector<Metric> metrics();

@@ -121,6 +121,38 @@ TEST_CASE("a pause outlives its resolver, and ends with a stop request", "[retry
   CHECK(blocking.get().status().code() == Code::kUnavailable);
 }
 
+TEST_CASE("saved retries serve a dying instance, but not an overloaded service", "[retry]") {
+  const auto timers = std::make_shared<Timers>();
+  Resolver resolver([view = fleet::view(10)] { return View<Instances>{.value = view}; }, round_robin(),
+                    {.timers = timers});
+  const auto retries_of = [&](int calls, const Status& result) {
+    const std::uint64_t before = resolver.stats().retries;
+    for (int i = 0; i < calls; ++i) {
+      timers->now += 1ms;
+      (void)resolver.call([&](const Instance&) { return result; });
+    }
+    return resolver.stats().retries - before;
+  };
+  for (int round = 0; round < 2; ++round) {
+    retries_of(20'000, {});
+    const std::uint64_t retries = retries_of(1000, {Code::kUnavailable, "overloaded"});
+    CHECK(retries <= 200);
+    CHECK(retries >= 190);
+  }
+  for (int i = 0; i < 10; ++i) {  // Some requests fail everywhere.
+    retries_of(1000, {});
+    retries_of(1, {Code::kUnavailable, "failed"});
+  }
+  std::vector<std::optional<Resolver::Lease>> open(300);
+  for (auto& lease : open) lease = resolver.pick();
+  for (auto& lease : open) {  // The first retry finds another dead instance.
+    lease = lease->retry();
+    REQUIRE(lease);
+    lease->attempt().outcome = AttemptOutcome::kNotExecuted;
+    REQUIRE(lease->retry());
+  }
+}
+
 TEST_CASE("an invalid retry policy is refused by name", "[retry]") {
   for (const auto& [name, policy] : {std::pair<std::string, RetryPolicy>("attempts", {.attempts = 0}),
                                      {"attempts", {.attempts = 17}},
