@@ -15,7 +15,9 @@ restart  round robin without retries while all instances restart in turn, with 3
 faults   HttpClient with its defaults and a timeout of 1 s. Half a second after the warm-up, one instance starts to answer 429
          or 503, closes its connections and drops new ones, or holds its requests for 100 ms and dies; it stays registered.
          Each turn has a new Envoy with outlier detection, the same timeouts and attempts, a backoff of 1 ms and no retry budget.
-overload all instances answer 503 from the start; Envoy has its default retry budget. The instances count the requests.
+         Envoy retries 429 but does not eject for it. A fault can affect under 1 % of the calls, so compare p99.9 too.
+overload all instances answer 503 after 10 s of health, in which a caller can save up retries; Envoy has its default retry
+         budget. The instances count the requests, and the added load refers to the calls during the overload.
 change   CPU time to replace one of 10,000 instances and make a call, with an open object for each and with the resolver alone
 observer CPU time per sequential call with a counting observer and without
 
@@ -156,11 +158,12 @@ class Bench:
             self.envoy.kill()
             self.envoy.wait()
             self.envoy = self.start_envoy(fault)
-        self.set_fault(fault if fault == "overload" else "none")
+        self.set_fault("none")
+        healthy_seconds = 10 if fault == "overload" else 0
         requests = 0
-        command = self.command("httplib", route, "faulty", self.options.seconds)
+        command = self.command("httplib", route, "faulty", healthy_seconds + self.options.seconds)
         with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as caller:
-            time.sleep(1.5)
+            time.sleep(healthy_seconds + 1.5)
             if fault == "die":
                 requests += self.set_fault("hold")
                 time.sleep(0.1)
@@ -177,8 +180,9 @@ class Bench:
         for route, totals in results.items():
             figures = "  ".join(f"p{percent} {totals.percentile(percent):6.1f} ms" for percent in (50, 99, 99.9))
             retries = "" if route == "envoy" else f", {totals.extra} retries"
+            added = (requests[route] - totals.calls) / (totals.failed if fault == "overload" else totals.calls)
             print(f"{fault:9}{route:8}{figures}  {totals.failed} of {totals.calls} calls failed, "
-                  f"{requests[route] / totals.calls - 1:.2%} more requests{retries}", flush=True)
+                  f"{added:.2%} more requests{retries}", flush=True)
 
     def restart(self) -> None:
         for client, how, seconds in (("asio", "drain", 5), ("httplib", "drain", 5), ("asio", "kill", 2)):
