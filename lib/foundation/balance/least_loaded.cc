@@ -16,8 +16,12 @@ namespace {
 constexpr unsigned kMaxChoices = 8;
 /// A latency below this counts as this, so that open calls matter among those that answer at once.
 constexpr double kFloorNs = 1000;
-/// After this many consecutive errors, an instance's low load is no reason to prefer it.
+/// An instance's low load is no reason to prefer it after this many consecutive errors, if its error rate
+/// also exceeds the other candidate's by the margin. Errors that all return, such as cache misses, show
+/// nothing.
 constexpr unsigned kErrorsToDistrust = 2;
+constexpr double kErrorRateMargin = 0.25;
+constexpr unsigned kErrorRateSamples = 32;  ///< of the moving average
 
 class LeastLoaded final : public Policy<LeastLoaded> {
  public:
@@ -49,7 +53,11 @@ class LeastLoaded final : public Policy<LeastLoaded> {
     const double seen_ns = static_cast<double>(std::max(seen, Duration::zero()).count());
     const double kept = known.answered ? faded(known) : 0;
     const bool succeeded = outcome.ok && !outcome.rejected;
-    if (outcome.known) known.errors = succeeded ? 0 : std::min(known.errors + 1, kErrorsToDistrust);
+    if (outcome.known) {
+      known.errors = succeeded ? 0 : std::min(known.errors + 1, kErrorsToDistrust);
+      known.samples = std::min(known.samples + 1, kErrorRateSamples);
+      known.error_rate += ((succeeded ? 0 : 1) - known.error_rate) / known.samples;
+    }
     if (!succeeded && seen_ns < kept) return;
     if (seen_ns >= kept) {
       known.latency_ns = seen_ns;  // a peak counts at once
@@ -83,7 +91,7 @@ class LeastLoaded final : public Policy<LeastLoaded> {
         if (other >= best) ++other;
       }
       const double load_of_other = load(candidates[other]);
-      if (load_of_other < least && (trusted(candidates[other]) || !trusted(candidates[best]))) {
+      if (load_of_other < least && !has_more_errors(candidates[other], candidates[best])) {
         best = other;
         least = load_of_other;
       }
@@ -98,11 +106,16 @@ class LeastLoaded final : public Policy<LeastLoaded> {
     Duration at{};
     std::uint64_t open = 0;
     unsigned errors = 0;  // consecutive
+    unsigned samples = 0;
+    double error_rate = 0;
     bool answered = false;
   };
 
-  bool trusted(const Candidate& candidate) const noexcept {
-    return known_[candidate.slot].errors < kErrorsToDistrust;
+  bool has_more_errors(const Candidate& candidate, const Candidate& than) const noexcept {
+    const Known& known = known_[candidate.slot];
+    const Known& other = known_[than.slot];
+    return known.errors == kErrorsToDistrust && other.samples > 0 &&
+           known.error_rate > other.error_rate + kErrorRateMargin;
   }
   double age_ns(const Known& known) const noexcept { return static_cast<double>((now_ - known.at).count()); }
   double faded(const Known& known) const noexcept {

@@ -1,3 +1,4 @@
+#include <random>
 #include <stdexcept>
 
 #include <catch2/catch.hpp>
@@ -180,6 +181,26 @@ TEST_CASE("an instance that returns errors at once gets at most its share", "[re
     });
   }
   CHECK(errors < 550);
+}
+
+TEST_CASE("errors that all instances return do not send calls to a stalled one", "[retry]") {
+  const unsigned miss_percent = GENERATE(50U, 80U);
+  Calls calls(3, {}, least_loaded());
+  std::mt19937 random(1);
+  std::vector<Resolver::Lease> stalled;
+  bool stalls = false;
+  for (int i = 0; i < 4000; ++i) {
+    auto lease = calls.resolver.pick();
+    calls.timers->now += 1ms;
+    const bool found = random() % 100 >= miss_percent;
+    if ((*lease)->id == "i0" && std::exchange(stalls, stalls || (i > 1000 && found))) {
+      stalled.push_back(*std::move(lease));
+    } else {
+      lease->done(found ? Status() : Status(Code::kNotFound, "no such key"));
+    }
+  }
+  CHECK(stalls);
+  CHECK(stalled.size() < 30);
 }
 
 }  // namespace
