@@ -167,7 +167,7 @@ class EjectOutliers final : public Balancer {
         shown_stale_ = true;
       } else if (known.ejected) {
         next_ = std::min(next_, known.until);
-      } else if (ends && known.times > 0) {
+      } else if (ends && known.times > 0 && known.served > 0) {
         --known.times;
       }
       if (ends) known.served = known.failed = 0;

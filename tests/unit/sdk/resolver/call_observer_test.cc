@@ -121,6 +121,24 @@ TEST_CASE("ejections reach the observer and the metrics through nested policies"
   CHECK(series(calls.resolver, "ejections").at(0).value == 1);
 }
 
+TEST_CASE("an interval without a success does not shorten the next ejection", "[observer]") {
+  Calls calls(2, {}, eject_outliers(round_robin(), {.consecutive_failures = 1}));
+  const auto is_ejected_after = [&](Duration time) {
+    calls.timers->now += time;
+    calls.resolver.pick();
+    return series(calls.resolver, "ejected").at(0).value == 1;
+  };
+  const auto eject = [&] {
+    for (int i = 0; i < 2; ++i)
+      if (auto lease = calls.resolver.pick(); (*lease)->id == "i0") lease->done(false);
+  };
+  eject();
+  CHECK(!is_ejected_after(30s));
+  CHECK(!is_ejected_after(10s));
+  eject();
+  CHECK(is_ejected_after(59s));
+}
+
 TEST_CASE("departed instances are forgotten, unless an attempt is open", "[observer]") {
   Calls calls(1);
   const auto open = calls.resolver.pick();
