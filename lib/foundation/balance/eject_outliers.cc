@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 #include <exception>
+#include <utility>
 #include <vector>
 
 #include <discovery/balance.h>
@@ -22,7 +23,7 @@ class EjectOutliers final : public Balancer {
 
   std::optional<Pick> pick(const std::shared_ptr<const Instances>& view,
                            const PickOptions& options) noexcept override {
-    if (!roster_.holds(view) && !take(view)) [[unlikely]]
+    if (!roster_.holds(view) && !take(view, options.ejections)) [[unlikely]]
       return std::nullopt;
     advance(options.now, options.ejections);
     if (shown_stale_ && !show()) [[unlikely]]
@@ -69,7 +70,7 @@ class EjectOutliers final : public Balancer {
     std::uint64_t ticket = 0;  // set by an ejection
   };
 
-  [[gnu::noinline]] bool take(const std::shared_ptr<const Instances>& view) noexcept {
+  [[gnu::noinline]] bool take(const std::shared_ptr<const Instances>& view, Changes* changes) noexcept {
     try {
       roster_.take(view);
       known_.resize(roster_.slots());
@@ -79,7 +80,10 @@ class EjectOutliers final : public Balancer {
       ejected_ = 0;
       return false;
     }
-    for (const std::uint32_t slot : roster_.renewed()) known_[slot] = {};
+    for (const std::uint32_t slot : roster_.renewed()) {
+      if (std::exchange(known_[slot].ejected, false)) report(known_[slot], changes);
+      known_[slot] = {};
+    }
     for (Known& known : known_) known.instance = nullptr;
     takers_ = 0;
     for (const Member& one : roster_.members()) {

@@ -152,5 +152,19 @@ TEST_CASE("departed instances are forgotten, unless an attempt is open", "[obser
   CHECK(known[0].value == 1);
 }
 
+TEST_CASE("an ejection ends when the policy forgets a departed instance", "[observer]") {
+  Calls calls(2, {}, eject_outliers(round_robin(), {.consecutive_failures = 1}));
+  calls.resolver.pick()->done(false);
+  for (int i = 2; i < 1028; ++i) {
+    calls.view = fleet::view({fleet::instance("i1"), fleet::instance("i" + std::to_string(i))});
+    calls.resolver.pick()->done(true);
+  }
+  calls.view = fleet::view(2);
+  calls.timers->now += 1h;
+  calls.resolver.pick()->done(true);
+  CHECK(series(calls.resolver, "ejected").at(0).value == 0);
+  CHECK(calls.recorder->changes.back().kind == StateChange::Kind::kInstanceRestored);
+}
+
 }  // namespace
 }  // namespace discovery::observed
