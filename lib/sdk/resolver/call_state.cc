@@ -18,6 +18,10 @@ CallState::CallState(detail::ResolverState& resolver, const Routing& routing,
       history_{.limit = plan_.attempts()} {}
 
 Status CallState::next(OpenAttempt& open, Duration pause) {
+  if (untried_) {  // retry() has just made the checks below.
+    assign(open, *std::exchange(untried_, std::nullopt));
+    return {};
+  }
   if (!invalid_.ok()) return invalid_;
   if (stopped()) return {Code::kCancelled, "the call was cancelled"};
   const Duration start = resolver_.now() + pause;
@@ -118,19 +122,19 @@ std::optional<Duration> CallState::retry(const CallAttempt& ended) {
   const Duration now = resolver_.now();
   if (!plan_.note_end(ended, now) || stopped() || !plan_.allows_attempt(history_.count, now))
     return std::nullopt;
-  const auto pause =
-      plan_.pause(history_.count, plan_.needs_untried(now) && !has_untried(), now, jitter_.next());
-  if (!pause) return std::nullopt;
-  history_.over_budget = !resolver_.spend(&ResolverStats::retries, &ResolverStats::refused_retries, now);
+  if (plan_.needs_untried(now)) {
+    if (auto picked = resolver_.pick(routing_.hash, history_, Accept::kUntried); picked.ok())
+      untried_ = *std::move(picked);
+  }
+  const auto pause = plan_.pause(history_.count, plan_.needs_untried(now) && !untried_, now, jitter_.next());
+  if (pause)
+    history_.over_budget = !resolver_.spend(&ResolverStats::retries, &ResolverStats::refused_retries, now);
+  // The pick is kept only for an immediate retry, because its instance may leave during a pause.
+  if (untried_ && (pause != Duration::zero() || history_.over_budget))
+    resolver_.done(*std::exchange(untried_, std::nullopt), {.known = false});
   // A first attempt at another tier multiplies no tier's load.
   if (history_.over_budget && history_.further_tier() >= resolver_.sources.size()) return std::nullopt;
   return pause;
-}
-
-bool CallState::has_untried() {
-  const auto picked = resolver_.pick(routing_.hash, history_, Accept::kUntried);
-  if (picked.ok()) resolver_.done(*picked, {.known = false});
-  return picked.ok();
 }
 
 void CallState::finish(const CallAttempt& last) {

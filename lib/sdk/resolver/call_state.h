@@ -45,7 +45,7 @@ class CallState {
   /// Ends an attempt that was stopped or not made.
   void abandon(OpenAttempt& open, Status status, Evidence evidence = Evidence::kNone) const noexcept;
 
-  /// The pause before the next attempt; empty if there is none.
+  /// The pause before the next attempt; empty if there is none. If it is 0, next() must follow at once.
   std::optional<Duration> retry(const CallAttempt& ended);
   /// Counts the call's result. Without an attempt, `last` has only a status.
   void finish(const CallAttempt& last);
@@ -53,7 +53,6 @@ class CallState {
  private:
   void assign(OpenAttempt& open, Picked picked);
   void report(const OpenAttempt& open, const CallOutcome& outcome) const noexcept;
-  bool has_untried();
   bool stopped() const { return routing_.stop.stop_requested() || operation_stop_.stop_requested(); }
 
   detail::ResolverState& resolver_;
@@ -64,6 +63,7 @@ class CallState {
   RetryPlan plan_;
   base::Draw jitter_;
   AttemptHistory history_;
+  std::optional<Picked> untried_;  ///< from retry() for next(); a second pick would skip its instance
 };
 
 }  // namespace discovery::resolver

@@ -101,6 +101,20 @@ TEST_CASE("retries pause for the backoff and for retry_after", "[retry]") {
     CHECK((grown.at(i) >= limits[i] / 2 && grown.at(i) < limits[i]));
 }
 
+TEST_CASE("retry_after makes round robin skip no instance", "[retry]") {
+  const Driver driver = GENERATE(Driver::kBlocking, Driver::kAsync, Driver::kHedged, Driver::kLease);
+  Calls calls(3);
+  std::map<std::string, int> received;
+  for (int i = 0; i < 20; ++i) {
+    calls.call(driver, [&](CallAttempt& attempt) {
+      ++received[attempt.instance->id];
+      return attempt.instance->id == "i0" ? failing(Code::kUnavailable, 1s)(attempt) : Status();
+    });
+  }
+  CHECK(received["i1"] == 10);
+  CHECK(received["i2"] == 10);
+}
+
 TEST_CASE("a pause outlives its resolver, and ends with a stop request", "[retry]") {
   const Resolver::Source source = [view = fleet::view(2)] { return View<Instances>{.value = view}; };
   const auto second = [](const Instance&, CallAttempt& attempt) {
