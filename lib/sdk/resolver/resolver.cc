@@ -111,11 +111,13 @@ struct Resolver::Lease::State {
   State& operator=(const State&) = delete;
   ~State() {
     if (call.is_open) call.state.abandon(call.current, {});
+    if (counts_result && !owner->process.inherited()) call.state.finish(call.current.attempt);
   }
 
   const std::shared_ptr<Owner> owner;
   Routing routing;
   detail::SequentialCall call;
+  bool counts_result = false;  ///< lease() has counted the call, but not its result
 };
 
 Resolver::Lease::Lease(std::shared_ptr<State> state, Duration pause)
@@ -156,6 +158,7 @@ Result<Resolver::Lease> Resolver::lease(const Attempt& connect, const Routing& r
   if (!connect) return invalid_argument("Resolver::lease: connect must not be empty");
   auto state = std::make_shared<Lease::State>(owner_, routing, &ResolverStats::calls);
   if (Status connected = state->call.run(connect, true); !connected.ok()) return connected;
+  state->counts_result = true;
   return Lease(std::move(state), {});
 }
 

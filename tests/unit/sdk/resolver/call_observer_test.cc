@@ -72,6 +72,18 @@ TEST_CASE("dropped leases and the losers of a hedge end too", "[observer]") {
   CHECK(calls.recorder->attempts.size() == 2);
 }
 
+TEST_CASE("a call through lease() counts once as a failure", "[observer]") {
+  Calls calls(3);
+  const Function connect = [](CallAttempt&) { return Status(); };
+  calls.resolver.lease(connect)->retry()->done(true);
+  calls.resolver.pick()->done(false);
+  CHECK(calls.resolver.lease(connect).ok());
+  CHECK(calls.resolver.stats().failures == 0);
+  calls.resolver.lease(connect)->done(false);
+  CHECK(!calls.resolver.lease(failing(Code::kUnavailable)).ok());
+  CHECK(calls.resolver.stats().failures == 2);
+}
+
 TEST_CASE("a blocked observer holds up no other call", "[observer]") {
   struct Blocker : Observer {
     void attempt_started(CallAttempt& /*attempt*/) override { step(); }
