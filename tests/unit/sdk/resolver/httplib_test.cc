@@ -155,6 +155,18 @@ TEST_CASE("a request without a path or a method reaches no instance", "[httplib]
   CHECK(client.resolver().stats().calls == 0);
 }
 
+TEST_CASE("a request is not repeated after its content receiver has thrown", "[httplib]") {
+  WebServer server;
+  const HttpClient client(resolver_for_ports({server.port}));
+  httplib::Request request;
+  request.method = "GET";
+  request.path = "/text";
+  request.content_receiver = [](auto...) -> bool { throw std::runtime_error("disk full"); };
+  const auto retry_all = [](const CallAttempt&) { return AttemptOutcome::kTransient; };
+  CHECK(client.send(request, {.retry = {.classify = retry_all}}).status().code() == Code::kInternal);
+  CHECK(server.requests == 1);
+}
+
 TEST_CASE("a slow HTTP request times out and holds up no other", "[httplib]") {
   WebServer server;
   const HttpClient client(resolver_for_ports({server.port}), {.io_timeout = 1min});
