@@ -190,7 +190,12 @@ class GrpcAttempt {
   /// Records the RPC's status, which it replaces if start() cancelled the RPC.
   Status finish(::grpc::Status& status) {
     const bool stopped = stops_[0].stop_requested() || stops_[1].stop_requested();
-    if (!stopped && status.error_code() == ::grpc::CANCELLED && unreachable_.stop_requested()) {
+    const bool cut_short =
+        !stopped && status.error_code() == ::grpc::CANCELLED && unreachable_.stop_requested();
+    if (began_late_ && (cut_short || status.error_code() == ::grpc::DEADLINE_EXCEEDED)) {
+      status = {::grpc::DEADLINE_EXCEEDED, "the context's deadline passed before the attempt"};
+      attempt_.outcome = AttemptOutcome::kNeutral;
+    } else if (cut_short) {
       status = {::grpc::UNAVAILABLE, "cannot connect to " + attempt_.instance->address + ":" +
                                          std::to_string(attempt_.instance->port)};
       attempt_.outcome = unsent_ ? AttemptOutcome::kNotExecuted : AttemptOutcome::kTransient;
@@ -234,6 +239,7 @@ class GrpcAttempt {
   CallAttempt& attempt_;
   const std::unique_ptr<::grpc::ClientContext> context_;
   const std::chrono::system_clock::time_point own_deadline_ = context_->deadline();
+  const bool began_late_ = own_deadline_ <= std::chrono::system_clock::now();
   const GrpcConnector::Stops stops_;
   std::stop_source unreachable_;
   const std::stop_callback<Cancel> by_caller_{stops_[0], Cancel{context_.get()}};

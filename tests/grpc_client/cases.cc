@@ -313,6 +313,14 @@ void contexts_interceptors_and_streams() {
              client_for({back.port}).call(echo, {.timeout = 1h}, expired).error_code() ==
                  grpc::DEADLINE_EXCEEDED,
          "a context's deadline is kept");
+  for (const bool idempotent : {true, false}) {
+    discovery::CallAttempt last;
+    client_for({back.port})
+        .call(echo, {.retry = {.idempotent = idempotent}, .final_attempt = &last}, expired);
+    expect(
+        last.outcome == discovery::AttemptOutcome::kNeutral && last.response_code == grpc::DEADLINE_EXCEEDED,
+        "one that had already passed is not the instance's fault");
+  }
 }
 
 /// With no server in the process, this channel is the only user of gRPC's callback threads.
