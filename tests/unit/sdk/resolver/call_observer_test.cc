@@ -72,6 +72,18 @@ TEST_CASE("dropped leases and the losers of a hedge end too", "[observer]") {
   CHECK(calls.recorder->attempts.size() == 2);
 }
 
+TEST_CASE("a call through lease() counts once as a failure", "[observer]") {
+  Calls calls(3);
+  const Function connect = [](CallAttempt&) { return Status(); };
+  calls.resolver.lease(connect)->retry()->done(true);
+  calls.resolver.pick()->done(false);
+  CHECK(calls.resolver.lease(connect).ok());
+  CHECK(calls.resolver.stats().failures == 0);
+  calls.resolver.lease(connect)->done(false);
+  CHECK(!calls.resolver.lease(failing(Code::kUnavailable)).ok());
+  CHECK(calls.resolver.stats().failures == 2);
+}
+
 TEST_CASE("a blocked observer holds up no other call", "[observer]") {
   struct Blocker : Observer {
     void attempt_started(CallAttempt& /*attempt*/) override { step(); }
@@ -121,6 +133,24 @@ TEST_CASE("ejections reach the observer and the metrics through nested policies"
   CHECK(series(calls.resolver, "ejections").at(0).value == 1);
 }
 
+TEST_CASE("an interval without a success does not shorten the next ejection", "[observer]") {
+  Calls calls(2, {}, eject_outliers(round_robin(), {.consecutive_failures = 1}));
+  const auto is_ejected_after = [&](Duration time) {
+    calls.timers->now += time;
+    calls.resolver.pick();
+    return series(calls.resolver, "ejected").at(0).value == 1;
+  };
+  const auto eject = [&] {
+    for (int i = 0; i < 2; ++i)
+      if (auto lease = calls.resolver.pick(); (*lease)->id == "i0") lease->done(false);
+  };
+  eject();
+  CHECK(!is_ejected_after(30s));
+  CHECK(!is_ejected_after(10s));
+  eject();
+  CHECK(is_ejected_after(59s));
+}
+
 TEST_CASE("departed instances are forgotten, unless an attempt is open", "[observer]") {
   Calls calls(1);
   const auto open = calls.resolver.pick();
@@ -132,6 +162,20 @@ TEST_CASE("departed instances are forgotten, unless an attempt is open", "[obser
   const auto known = series(calls.resolver, "instance.open_attempts");
   REQUIRE(known.size() == 1);
   CHECK(known[0].value == 1);
+}
+
+TEST_CASE("an ejection ends when the policy forgets a departed instance", "[observer]") {
+  Calls calls(2, {}, eject_outliers(round_robin(), {.consecutive_failures = 1}));
+  calls.resolver.pick()->done(false);
+  for (int i = 2; i < 1028; ++i) {
+    calls.view = fleet::view({fleet::instance("i1"), fleet::instance("i" + std::to_string(i))});
+    calls.resolver.pick()->done(true);
+  }
+  calls.view = fleet::view(2);
+  calls.timers->now += 1h;
+  calls.resolver.pick()->done(true);
+  CHECK(series(calls.resolver, "ejected").at(0).value == 0);
+  CHECK(calls.recorder->changes.back().kind == StateChange::Kind::kInstanceRestored);
 }
 
 }  // namespace

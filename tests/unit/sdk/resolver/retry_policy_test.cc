@@ -1,3 +1,4 @@
+#include <random>
 #include <stdexcept>
 
 #include <catch2/catch.hpp>
@@ -100,6 +101,20 @@ TEST_CASE("retries pause for the backoff and for retry_after", "[retry]") {
     CHECK((grown.at(i) >= limits[i] / 2 && grown.at(i) < limits[i]));
 }
 
+TEST_CASE("retry_after makes round robin skip no instance", "[retry]") {
+  const Driver driver = GENERATE(Driver::kBlocking, Driver::kAsync, Driver::kHedged, Driver::kLease);
+  Calls calls(3);
+  std::map<std::string, int> received;
+  for (int i = 0; i < 20; ++i) {
+    calls.call(driver, [&](CallAttempt& attempt) {
+      ++received[attempt.instance->id];
+      return attempt.instance->id == "i0" ? failing(Code::kUnavailable, 1s)(attempt) : Status();
+    });
+  }
+  CHECK(received["i1"] == 10);
+  CHECK(received["i2"] == 10);
+}
+
 TEST_CASE("a pause outlives its resolver, and ends with a stop request", "[retry]") {
   const Resolver::Source source = [view = fleet::view(2)] { return View<Instances>{.value = view}; };
   const auto second = [](const Instance&, CallAttempt& attempt) {
@@ -119,6 +134,38 @@ TEST_CASE("a pause outlives its resolver, and ends with a stop request", "[retry
   stop.request_stop();
   CHECK(async.get().status().code() == Code::kUnavailable);
   CHECK(blocking.get().status().code() == Code::kUnavailable);
+}
+
+TEST_CASE("saved retries serve a dying instance, but not an overloaded service", "[retry]") {
+  const auto timers = std::make_shared<Timers>();
+  Resolver resolver([view = fleet::view(10)] { return View<Instances>{.value = view}; }, round_robin(),
+                    {.timers = timers});
+  const auto retries_of = [&](int calls, const Status& result) {
+    const std::uint64_t before = resolver.stats().retries;
+    for (int i = 0; i < calls; ++i) {
+      timers->now += 1ms;
+      (void)resolver.call([&](const Instance&) { return result; });
+    }
+    return resolver.stats().retries - before;
+  };
+  for (int round = 0; round < 2; ++round) {
+    retries_of(20'000, {});
+    const std::uint64_t retries = retries_of(1000, {Code::kUnavailable, "overloaded"});
+    CHECK(retries <= 200);
+    CHECK(retries >= 190);
+  }
+  for (int i = 0; i < 10; ++i) {  // Some requests fail everywhere.
+    retries_of(1000, {});
+    retries_of(1, {Code::kUnavailable, "failed"});
+  }
+  std::vector<std::optional<Resolver::Lease>> open(300);
+  for (auto& lease : open) lease = resolver.pick();
+  for (auto& lease : open) {  // The first retry finds another dead instance.
+    lease = lease->retry();
+    REQUIRE(lease);
+    lease->attempt().outcome = AttemptOutcome::kNotExecuted;
+    REQUIRE(lease->retry());
+  }
 }
 
 TEST_CASE("an invalid retry policy is refused by name", "[retry]") {
@@ -148,6 +195,26 @@ TEST_CASE("an instance that returns errors at once gets at most its share", "[re
     });
   }
   CHECK(errors < 550);
+}
+
+TEST_CASE("errors that all instances return do not send calls to a stalled one", "[retry]") {
+  const unsigned miss_percent = GENERATE(50U, 80U);
+  Calls calls(3, {}, least_loaded());
+  std::mt19937 random(1);
+  std::vector<Resolver::Lease> stalled;
+  bool stalls = false;
+  for (int i = 0; i < 4000; ++i) {
+    auto lease = calls.resolver.pick();
+    calls.timers->now += 1ms;
+    const bool found = random() % 100 >= miss_percent;
+    if ((*lease)->id == "i0" && std::exchange(stalls, stalls || (i > 1000 && found))) {
+      stalled.push_back(*std::move(lease));
+    } else {
+      lease->done(found ? Status() : Status(Code::kNotFound, "no such key"));
+    }
+  }
+  CHECK(stalls);
+  CHECK(stalled.size() < 30);
 }
 
 }  // namespace
