@@ -80,13 +80,13 @@ class DISCOVERY_EXPORT Agent {
 
   /// Opens a session for holding locks. Fails with kInvalidArgument (the TTL), kUnavailable or
   /// kUnknownOutcome.
-  Async<Session> open_session(SessionSpec spec = {}, const Call& call = {});
+  Async<Session> open_session(SessionSpec spec = {}, const Call& call = {}) const;
 
   /// Joins the service mesh as `service`, which needs service:write. Completes when the certificate, the
   /// roots and the intentions are known. It registers nothing. With Call::timeout it retries that long, and
   /// then fails with the cause. kPermissionDenied, kUnauthenticated, kUnavailable; kInvalidArgument: the
   /// name, or Call::datacenter is set. kFailedPrecondition: a client has a token, but no AgentOptions::acl.
-  Async<Mesh> join_mesh(std::string service, const Call& call = {});
+  Async<Mesh> join_mesh(std::string service, const Call& call = {}) const;
 
   /// Succeeds if the cluster has a leader and, for a client or server, the node and its services are in the
   /// catalog. A server must also have caught up and have its vote. With Call::timeout it waits for that;
@@ -100,13 +100,13 @@ class DISCOVERY_EXPORT Agent {
   Watch<ClusterView> watch_cluster() const;
 
   /// The datacenter's state as a Consul snapshot archive. Needs a management token.
-  Async<std::string> save_snapshot(const Call& call = {});
+  Async<std::string> save_snapshot(const Call& call = {}) const;
   /// Replaces the datacenter's whole state. Needs a management token. A damaged archive changes nothing.
-  Async<Unit> restore_snapshot(std::string archive, const Call& call = {});
+  Async<Unit> restore_snapshot(std::string archive, const Call& call = {}) const;
 
   /// Calls the HTTP API, in any mode and without a listener. Every HTTP status is a successful result.
   /// kInvalidArgument: the method or path is malformed.
-  Async<ApiResponse> request(ApiRequest request, const Call& call = {});
+  Async<ApiResponse> request(ApiRequest request, const Call& call = {}) const;
 
   /// `operation`, stopped after `timeout` by this agent's clock. For those that take no Call, such as
   /// Watch::next(). A wait then fails with kDeadlineExceeded, and a write with kUnknownOutcome.

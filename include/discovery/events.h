@@ -53,12 +53,12 @@ class DISCOVERY_EXPORT Events {
  public:
   /// Fires an event and returns its ID. Fails with kInvalidArgument (no name, an invalid filter, or too
   /// large), kCancelled, kUnavailable or kUnknownOutcome.
-  Async<std::string> fire(Event event, const Call& call = {});
+  Async<std::string> fire(Event event, const Call& call = {}) const;
 
   /// Calls `callback` for each later event with this name whose filters match this agent's node. An empty
   /// name matches all events. Calls run on the instance's executor and do not overlap. If more than 256
   /// events are waiting, the oldest are dropped.
-  Subscription subscribe(std::string name, std::function<void(const Event&)> callback);
+  Subscription subscribe(std::string name, std::function<void(const Event&)> callback) const;
 
  private:
   friend class Agent;

@@ -87,54 +87,55 @@ using KvOperation = std::variant<Put, Erase, Require>;
 class DISCOVERY_EXPORT KVStore {
  public:
   /// Reads a key. The result is empty if the key does not exist.
-  Async<View<std::optional<KvPair>>> get(std::string key, Read read = {});
+  Async<View<std::optional<KvPair>>> get(std::string key, Read read = {}) const;
   /// All keys that begin with `prefix`, with their values.
-  Async<View<KvPairs>> list(std::string prefix, Read read = {});
+  Async<View<KvPairs>> list(std::string prefix, Read read = {}) const;
   /// The keys that begin with `prefix`, without values. With a separator, each is truncated after the first
   /// separator that follows the prefix.
-  Async<View<std::vector<std::string>>> keys(std::string prefix, std::string separator = {}, Read read = {});
+  Async<View<std::vector<std::string>>> keys(std::string prefix, std::string separator = {},
+                                             Read read = {}) const;
   /// One page of list(). Pages are separate reads, so the store can change between them.
-  Async<View<KvPairs>> list_page(std::string prefix, KvPage page, Read read = {});
+  Async<View<KvPairs>> list_page(std::string prefix, KvPage page, Read read = {}) const;
   /// One page of keys(). The page applies to the truncated names.
   Async<View<std::vector<std::string>>> keys_page(std::string prefix, std::string separator, KvPage page,
-                                                  Read read = {});
+                                                  Read read = {}) const;
 
   /// Sets a key and returns the index of the write. Fails with kConflict, and changes nothing, if
   /// Put::if_modified does not match.
-  Async<Index> put(Put put, const Call& call = {});
-  Async<Index> put(std::string key, std::string value, const Call& call = {}) {
+  Async<Index> put(Put put, const Call& call = {}) const;
+  Async<Index> put(std::string key, std::string value, const Call& call = {}) const {
     return put(Put{.key = std::move(key), .value = std::move(value)}, call);
   }
   /// Deletes a key or prefix, which need not exist. Fails with kConflict as put() does.
-  Async<Index> erase(Erase erase, const Call& call = {});
+  Async<Index> erase(Erase erase, const Call& call = {}) const;
   template <class Key, class = std::enable_if_t<std::is_convertible_v<Key, std::string>>>
-  Async<Index> erase(Key key, const Call& call = {}) {
+  Async<Index> erase(Key key, const Call& call = {}) const {
     return erase(Erase{.key = std::move(key)}, call);
   }
   /// Applies the operations atomically and in order. By default, the limit is 128; more fail with
   /// kResourceExhausted. With kConflict, the message names the failed operation and the cause.
-  Async<Index> commit(std::vector<KvOperation> operations, const Call& call = {});
+  Async<Index> commit(std::vector<KvOperation> operations, const Call& call = {}) const;
 
   /// Watches a key.
-  Watch<std::optional<KvPair>> watch_key(std::string key, Read read = {});
+  Watch<std::optional<KvPair>> watch_key(std::string key, Read read = {}) const;
   /// Watches all keys that begin with `prefix`.
-  Watch<KvPairs> watch(std::string prefix, Read read = {});
+  Watch<KvPairs> watch(std::string prefix, Read read = {}) const;
 
   /// Enables history for a prefix, or replaces its limits. kInvalidArgument: a limit, an overlap with another
   /// prefix, or a server that does not support history.
-  Async<Unit> enable_history(KvHistoryPolicy policy, const Call& call = {});
+  Async<Unit> enable_history(KvHistoryPolicy policy, const Call& call = {}) const;
   /// Deletes the policy with this prefix, and its history. kInvalidArgument: there is none.
-  Async<Unit> disable_history(std::string prefix, const Call& call = {});
+  Async<Unit> disable_history(std::string prefix, const Call& call = {}) const;
   /// The policies whose prefix the token may read.
-  Async<View<std::vector<KvHistoryUsage>>> history_policies(Read read = {});
+  Async<View<std::vector<KvHistoryUsage>>> history_policies(Read read = {}) const;
   /// The current state and the earlier versions, by key and newest first. A prefix lists only the keys that
   /// have history. kInvalidArgument: history is not enabled there.
-  Async<View<std::vector<KvVersion>>> history(KeyRange keys, Read read = {});
+  Async<View<std::vector<KvVersion>>> history(KeyRange keys, Read read = {}) const;
   /// Drops earlier versions; current values stay. kInvalidArgument: the keys have no history.
-  Async<Unit> purge_history(KeyRange keys, const Call& call = {});
+  Async<Unit> purge_history(KeyRange keys, const Call& call = {}) const;
   /// Restores an earlier state in one transaction. kConflict: a key has changed in the meantime, or is
   /// locked. kInvalidArgument: the history does not reach back to that index.
-  Async<KvRollbackResult> rollback(KvRollback rollback, const Call& call = {});
+  Async<KvRollbackResult> rollback(KvRollback rollback, const Call& call = {}) const;
 
  private:
   friend class Agent;

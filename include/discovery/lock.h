@@ -71,9 +71,11 @@ class DISCOVERY_EXPORT Lock {
   /// kDeadlineExceeded (Call::timeout), and does not keep the lock in either case. Fails with
   /// kFailedPrecondition if the session is lost or already holds this lock, or if the key has another use.
   /// The session's token and datacenter apply; a different Call::datacenter gives kInvalidArgument.
-  Async<Held> acquire(const Call& call = {});
+  Async<Held> acquire(const Call& call = {}) const;
   /// Acquires the lock only if it is free. Fails with kConflict if it is held or a lock-delay is in effect.
-  Async<Held> try_acquire(const Call& call = {});
+  /// On Kubernetes, an agent's first try for a Lease that looks abandoned watches it until it expires or
+  /// changes, 16 s by default (docs/developers/backends.md).
+  Async<Held> try_acquire(const Call& call = {}) const;
 
  private:
   Session session_;
@@ -91,9 +93,9 @@ class DISCOVERY_EXPORT Semaphore {
 
   /// Like Lock::acquire(), but also fails with kFailedPrecondition if other contenders use a different number
   /// of permits. Fences increase with each change of the holders.
-  Async<Held> acquire(const Call& call = {});
+  Async<Held> acquire(const Call& call = {}) const;
   /// As Lock::try_acquire().
-  Async<Held> try_acquire(const Call& call = {});
+  Async<Held> try_acquire(const Call& call = {}) const;
 
  private:
   Session session_;
@@ -117,7 +119,7 @@ class DISCOVERY_EXPORT LeaderElection {
 
   /// Completes when this candidate is elected; errors are those of Lock::acquire(). It leads until the Held
   /// is destroyed or lost.
-  Async<Held> campaign(const Call& call = {});
+  Async<Held> campaign(const Call& call = {}) const;
 
   /// Watches the leader. The value is empty while there is none.
   Watch<std::optional<Leader>> leader() const;

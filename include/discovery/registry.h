@@ -83,13 +83,13 @@ class [[nodiscard]] DISCOVERY_EXPORT Registration {
   /// becomes the check's output, and kMaintenance counts as kCritical. Fails with kInvalidArgument (no such
   /// TTL check) or kFailedPrecondition (the registration was released).
   /// The latest report wins, and is retried until its TTL has passed. Failures to deliver it are logged.
-  Status report(Health health, std::string text = {}, std::string_view check_id = {});
+  Status report(Health health, std::string text = {}, std::string_view check_id = {}) const;
 
   /// Enables or disables maintenance mode, in which lookups see the service as critical regardless of its
   /// checks. Fails with kUnavailable, kUnknownOutcome or kFailedPrecondition (the registration was released).
-  Async<Unit> set_maintenance(bool enable, std::string reason = {});
+  Async<Unit> set_maintenance(bool enable, std::string reason = {}) const;
   /// The same with a timeout or a stop token. They end the wait, and the change may still be made.
-  Async<Unit> set_maintenance(bool enable, std::string reason, const Call& call);
+  Async<Unit> set_maintenance(bool enable, std::string reason, const Call& call) const;
 
   /// Shuts the service down without losing requests: enables maintenance mode, waits `grace` for clients to
   /// notice and finish their calls, and then deregisters it. Fails as deregister() does.
@@ -133,76 +133,77 @@ class DISCOVERY_EXPORT Registry {
   /// later. A refused token gives kUnauthenticated or kPermissionDenied, and an invalid definition gives
   /// kInvalidArgument. A failure is rolled back, to this process's earlier registration of the ID if there is
   /// one.
-  Async<Registration> add(const ServiceSpec& service, const Call& call = {});
+  Async<Registration> add(const ServiceSpec& service, const Call& call = {}) const;
 
   /// Registers several services atomically. In remote mode they are registered one by one, and a failure
   /// rolls back the earlier ones. Fails as add() does.
-  Async<std::vector<Registration>> add_all(const std::vector<ServiceSpec>& services, const Call& call = {});
+  Async<std::vector<Registration>> add_all(const std::vector<ServiceSpec>& services,
+                                           const Call& call = {}) const;
 
   /// The current instances of a service. An unknown service gives an empty list, and an invalid filter gives
   /// kInvalidArgument.
-  Async<View<Instances>> find(std::string service, Lookup lookup = {});
+  Async<View<Instances>> find(std::string service, Lookup lookup = {}) const;
 
   /// Watches the instances of a service. Consecutive views share the objects of unchanged instances. Changes
   /// less than a millisecond apart may be merged into one view.
-  Watch<Instances> watch(std::string service, Lookup lookup = {});
+  Watch<Instances> watch(std::string service, Lookup lookup = {}) const;
 
   /// Executes a prepared query, given by name or ID (https://developer.hashicorp.com/consul/api-docs/query).
   /// The query selects and sorts the instances, and `read.filter` has no effect. Fails with kNotFound if the
   /// query does not exist.
-  Async<View<Instances>> execute(std::string prepared_query, Read read = {});
+  Async<View<Instances>> execute(std::string prepared_query, Read read = {}) const;
 
   /// Watches the result of a prepared query, which is empty while the query does not exist. In remote mode,
   /// it polls.
-  Watch<Instances> watch_query(std::string prepared_query, Read read = {});
+  Watch<Instances> watch_query(std::string prepared_query, Read read = {}) const;
 
   /// The names of all services with the union of their instances' tags. kInvalidArgument: the filter.
-  Async<View<std::map<std::string, std::vector<std::string>>>> services(Read read = {});
+  Async<View<std::map<std::string, std::vector<std::string>>>> services(Read read = {}) const;
 
   /// All nodes of a datacenter. kInvalidArgument: the filter.
-  Async<View<std::vector<CatalogNode>>> nodes(Read read = {});
+  Async<View<std::vector<CatalogNode>>> nodes(Read read = {}) const;
 
   /// The known datacenters, nearest first.
-  Async<std::vector<std::string>> datacenters(const Call& call = {});
+  Async<std::vector<std::string>> datacenters(const Call& call = {}) const;
 
   /// The checks of a service's instances, without those of their nodes; with an empty name, all checks of the
   /// datacenter. kInvalidArgument: the filter.
-  Async<View<std::vector<CatalogCheck>>> checks(std::string service = {}, Read read = {});
+  Async<View<std::vector<CatalogCheck>>> checks(std::string service = {}, Read read = {}) const;
 
   /// The checks of a node and its services. kInvalidArgument: the filter, or an empty name.
-  Async<View<std::vector<CatalogCheck>>> node_checks(std::string node, Read read = {});
+  Async<View<std::vector<CatalogCheck>>> node_checks(std::string node, Read read = {}) const;
 
   /// Writes a service and its node to the catalog, where they stay until they are removed. Do not name the
   /// node of an agent, which would remove the service. kInvalidArgument.
-  Async<Unit> add_external(const ExternalService& service, const Call& call = {});
+  Async<Unit> add_external(const ExternalService& service, const Call& call = {}) const;
 
   /// Removes a service and its checks from the catalog. kInvalidArgument: an empty name or ID.
-  Async<Unit> remove_external(std::string node, std::string service_id, const Call& call = {});
+  Async<Unit> remove_external(std::string node, std::string service_id, const Call& call = {}) const;
 
   /// Removes a node from the catalog, with its services, checks and sessions. kInvalidArgument: an empty
   /// name.
-  Async<Unit> remove_external_node(std::string node, const Call& call = {});
+  Async<Unit> remove_external_node(std::string node, const Call& call = {}) const;
 
   /// Creates a prepared query and returns its ID. kInvalidArgument; kConflict: the name is taken.
-  Async<std::string> create_query(const PreparedQuerySpec& query, const Call& call = {});
+  Async<std::string> create_query(const PreparedQuerySpec& query, const Call& call = {}) const;
 
   /// Replaces the prepared query with `query.id`. kNotFound, and errors as create_query().
-  Async<Unit> update_query(const PreparedQuerySpec& query, const Call& call = {});
+  Async<Unit> update_query(const PreparedQuerySpec& query, const Call& call = {}) const;
 
   /// Deletes a prepared query by its ID. kNotFound; kInvalidArgument: it is not a UUID.
-  Async<Unit> delete_query(std::string id, const Call& call = {});
+  Async<Unit> delete_query(std::string id, const Call& call = {}) const;
 
   /// The prepared queries that the token may read. kInvalidArgument: `read.filter` is not supported.
-  Async<View<std::vector<PreparedQuerySpec>>> queries(Read read = {});
+  Async<View<std::vector<PreparedQuerySpec>>> queries(Read read = {}) const;
 
   /// Sets a service's protection threshold. kInvalidArgument: a value, or a server that does not support it.
-  Async<Unit> enable_protection(ProtectionPolicy policy, const Call& call = {});
+  Async<Unit> enable_protection(ProtectionPolicy policy, const Call& call = {}) const;
 
   /// Deletes it. kInvalidArgument: the service has none.
-  Async<Unit> disable_protection(std::string service, const Call& call = {});
+  Async<Unit> disable_protection(std::string service, const Call& call = {}) const;
 
   /// The protection of one service, or with an empty name of all that the token may read.
-  Async<View<std::vector<ProtectionStatus>>> protections(std::string service = {}, Read read = {});
+  Async<View<std::vector<ProtectionStatus>>> protections(std::string service = {}, Read read = {}) const;
 
  private:
   friend class Agent;

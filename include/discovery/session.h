@@ -61,9 +61,9 @@ class DISCOVERY_EXPORT Session {
 
   /// Ends the session now. Its locks are released with the lock-delay, so release them first to let others
   /// acquire them at once. After kUnknownOutcome, it ends at the latest when its TTL expires.
-  Async<Unit> close();
+  Async<Unit> close() const;
   /// The same with a timeout or a stop token. They end the wait, and the change may still be made.
-  Async<Unit> close(const Call& call);
+  Async<Unit> close(const Call& call) const;
 
  private:
   friend class Agent;

@@ -50,7 +50,7 @@ Registry Agent::registry() const { return Registry(running_->core()); }
 KVStore Agent::kv() const { return KVStore(running_->core()); }
 Events Agent::events() const { return Events(running_->core()); }
 
-Async<Session> Agent::open_session(SessionSpec spec, const Call& call) {
+Async<Session> Agent::open_session(SessionSpec spec, const Call& call) const {
   return api::map_async<Session>(
       api::OpenSession::open(running_->core(), std::move(spec), call),
       [](std::shared_ptr<api::OpenSession> opened) { return Session(std::move(opened)); });

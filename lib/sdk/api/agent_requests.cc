@@ -68,15 +68,15 @@ Result<Unit> to_restore_result(http1::ClientResponse& response) {
 
 }  // namespace
 
-Async<ApiResponse> Agent::request(ApiRequest request, const Call& call) {
+Async<ApiResponse> Agent::request(ApiRequest request, const Call& call) const {
   return call_http_api(*running_->core(), std::move(request), call, to_api_response);
 }
 
-Async<std::string> Agent::save_snapshot(const Call& call) {
+Async<std::string> Agent::save_snapshot(const Call& call) const {
   return call_http_api(*running_->core(), {"GET", "/v1/snapshot"}, call, to_saved_archive);
 }
 
-Async<Unit> Agent::restore_snapshot(std::string archive, const Call& call) {
+Async<Unit> Agent::restore_snapshot(std::string archive, const Call& call) const {
   return call_http_api(*running_->core(), {"PUT", "/v1/snapshot", std::move(archive)}, call,
                        to_restore_result);
 }

@@ -100,7 +100,7 @@ Subscription::~Subscription() {
 
 Events::Events(std::shared_ptr<AgentCore> core) : core_(std::move(core)) {}
 
-Async<std::string> Events::fire(Event event, const Call& call) {
+Async<std::string> Events::fire(Event event, const Call& call) const {
   model::UserEvent fired;
   fired.name = std::move(event.name);
   fired.payload = std::move(event.payload);
@@ -119,7 +119,7 @@ Async<std::string> Events::fire(Event event, const Call& call) {
       });
 }
 
-Subscription Events::subscribe(std::string name, std::function<void(const Event&)> callback) {
+Subscription Events::subscribe(std::string name, std::function<void(const Event&)> callback) const {
   auto feed = std::make_shared<EventFeed>(core_, std::move(callback));
   (void)core_->post([feed, name = std::move(name)] { feed->begin(name); });
   return Subscription(std::move(feed));

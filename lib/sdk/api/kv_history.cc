@@ -34,16 +34,16 @@ model::KeyVersion to_key_version(const KvVersion& version) {
 
 }  // namespace
 
-Async<Unit> KVStore::enable_history(KvHistoryPolicy policy, const Call& call) {
+Async<Unit> KVStore::enable_history(KvHistoryPolicy policy, const Call& call) const {
   return api::write_once(*core_, model::HistoryCommand{model::HistoryVerb::kEnable, std::move(policy)}, call);
 }
 
-Async<Unit> KVStore::disable_history(std::string prefix, const Call& call) {
+Async<Unit> KVStore::disable_history(std::string prefix, const Call& call) const {
   return api::write_once(*core_, model::HistoryCommand{model::HistoryVerb::kDisable, {std::move(prefix)}},
                          call);
 }
 
-Async<View<std::vector<KvHistoryUsage>>> KVStore::history_policies(Read read) {
+Async<View<std::vector<KvHistoryUsage>>> KVStore::history_policies(Read read) const {
   if (!read.filter.empty()) return invalid_argument("history policies cannot be filtered");
   return api::read_view<model::HistoryPolicies>(
       *core_, model::ListHistoryPolicies{}, api::to_model(std::move(read)), [](const model::Value& value) {
@@ -51,19 +51,19 @@ Async<View<std::vector<KvHistoryUsage>>> KVStore::history_policies(Read read) {
       });
 }
 
-Async<View<std::vector<KvVersion>>> KVStore::history(KeyRange keys, Read read) {
+Async<View<std::vector<KvVersion>>> KVStore::history(KeyRange keys, Read read) const {
   if (!read.filter.empty()) return invalid_argument("key history cannot be filtered");
   return api::read_view<std::vector<KvVersion>>(*core_,
                                                 model::ListKeyVersions{std::move(keys.key), keys.prefix},
                                                 api::to_model(std::move(read)), to_kv_versions);
 }
 
-Async<Unit> KVStore::purge_history(KeyRange keys, const Call& call) {
+Async<Unit> KVStore::purge_history(KeyRange keys, const Call& call) const {
   const auto verb = keys.prefix ? model::HistoryVerb::kPurgePrefix : model::HistoryVerb::kPurgeKey;
   return api::write_once(*core_, model::HistoryCommand{verb, {std::move(keys.key)}}, call);
 }
 
-Async<KvRollbackResult> KVStore::rollback(KvRollback rollback, const Call& call) {
+Async<KvRollbackResult> KVStore::rollback(KvRollback rollback, const Call& call) const {
   return api::write_once<KvRollbackResult>(
       *core_, model::RollbackCommand{std::move(rollback)}, call, [](const model::Outcome& outcome) {
         return std::get<model::Rollbacks>(outcome.details->value()).front();

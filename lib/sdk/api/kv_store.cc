@@ -124,21 +124,22 @@ Status failure_of(const model::TxnResults& results) {
 
 KVStore::KVStore(std::shared_ptr<AgentCore> core) : core_(std::move(core)) {}
 
-Async<View<std::optional<KvPair>>> KVStore::get(std::string key, Read read) {
+Async<View<std::optional<KvPair>>> KVStore::get(std::string key, Read read) const {
   return api::read_view<std::optional<KvPair>>(*core_, model::GetKey{std::move(key)},
                                                to_model(std::move(read)), to_key);
 }
 
-Async<View<KvPairs>> KVStore::list(std::string prefix, Read read) {
+Async<View<KvPairs>> KVStore::list(std::string prefix, Read read) const {
   return api::read_view<KvPairs>(*core_, model::ListKeysWithValues{std::move(prefix)},
                                  to_model(std::move(read)), to_pairs);
 }
 
-Async<View<std::vector<std::string>>> KVStore::keys(std::string prefix, std::string separator, Read read) {
+Async<View<std::vector<std::string>>> KVStore::keys(std::string prefix, std::string separator,
+                                                    Read read) const {
   return keys_page(std::move(prefix), std::move(separator), {.limit = 0}, std::move(read));
 }
 
-Async<View<KvPairs>> KVStore::list_page(std::string prefix, KvPage page, Read read) {
+Async<View<KvPairs>> KVStore::list_page(std::string prefix, KvPage page, Read read) const {
   const Call call = read.call;
   auto work = [core = core_.get(),
                query = model::ListKeysWithValues{std::move(prefix), {std::move(page.after), page.limit}},
@@ -155,7 +156,7 @@ Async<View<KvPairs>> KVStore::list_page(std::string prefix, KvPage page, Read re
 }
 
 Async<View<std::vector<std::string>>> KVStore::keys_page(std::string prefix, std::string separator,
-                                                         KvPage page, Read read) {
+                                                         KvPage page, Read read) const {
   const auto to_names = [](const model::Value& value) {
     return std::make_shared<const std::vector<std::string>>(std::get<model::Names>(value));
   };
@@ -164,17 +165,17 @@ Async<View<std::vector<std::string>>> KVStore::keys_page(std::string prefix, std
       to_model(std::move(read)), to_names);
 }
 
-Async<Index> KVStore::put(Put put, const Call& call) {
+Async<Index> KVStore::put(Put put, const Call& call) const {
   return apply(*core_, call, to_operation(std::move(put)));
 }
 
-Async<Index> KVStore::erase(Erase erase, const Call& call) {
+Async<Index> KVStore::erase(Erase erase, const Call& call) const {
   if (erase.prefix && erase.if_modified)
     return invalid_argument("Erase::if_modified cannot be used with a prefix");
   return apply(*core_, call, to_operation(std::move(erase)));
 }
 
-Async<Index> KVStore::commit(std::vector<KvOperation> operations, const Call& call) {
+Async<Index> KVStore::commit(std::vector<KvOperation> operations, const Call& call) const {
   model::TxnCommand command;
   for (KvOperation& operation : operations) {
     command.operations.emplace_back(
@@ -197,12 +198,12 @@ Async<Index> KVStore::commit(std::vector<KvOperation> operations, const Call& ca
       });
 }
 
-Watch<std::optional<KvPair>> KVStore::watch_key(std::string key, Read read) {
+Watch<std::optional<KvPair>> KVStore::watch_key(std::string key, Read read) const {
   return api::make_watch<std::optional<KvPair>>(core_, model::GetKey{std::move(key)},
                                                 to_model(std::move(read)), to_key);
 }
 
-Watch<KvPairs> KVStore::watch(std::string prefix, Read read) {
+Watch<KvPairs> KVStore::watch(std::string prefix, Read read) const {
   return api::make_watch<KvPairs>(core_, model::ListKeysWithValues{std::move(prefix)},
                                   to_model(std::move(read)), to_pairs);
 }

@@ -207,7 +207,7 @@ Session::Session(std::shared_ptr<api::OpenSession> session) : session_(std::move
 const std::string& Session::id() const noexcept { return session_->state()->id(); }
 bool Session::alive() const noexcept { return session_->state()->alive(); }
 std::stop_token Session::lost() const noexcept { return session_->state()->lost(); }
-Async<Unit> Session::close() { return close({}); }
-Async<Unit> Session::close(const Call& call) { return session_->close(call); }
+Async<Unit> Session::close() const { return close({}); }
+Async<Unit> Session::close(const Call& call) const { return session_->close(call); }
 
 }  // namespace discovery::inline v0

@@ -84,13 +84,13 @@ const std::string& Registration::id() const noexcept {
   return service_ ? service_->id() : none;
 }
 
-Status Registration::report(Health health, std::string text, std::string_view check_id) {
+Status Registration::report(Health health, std::string text, std::string_view check_id) const {
   if (!service_) return {Code::kFailedPrecondition, "the registration was released"};
   return service_->report(health, std::move(text), check_id);
 }
 
 Async<Unit> Registration::deregister() { return deregister({}); }
-Async<Unit> Registration::set_maintenance(bool enable, std::string reason) {
+Async<Unit> Registration::set_maintenance(bool enable, std::string reason) const {
   return set_maintenance(enable, std::move(reason), {});
 }
 Async<Unit> Registration::drain(Duration grace, std::string reason) {
@@ -104,7 +104,7 @@ Async<Unit> Registration::deregister(const Call& call) {
   return operation;
 }
 
-Async<Unit> Registration::set_maintenance(bool enable, std::string reason, const Call& call) {
+Async<Unit> Registration::set_maintenance(bool enable, std::string reason, const Call& call) const {
   if (!service_) return Status(Code::kFailedPrecondition, "the registration was released");
   return service_->set_maintenance(enable, std::move(reason), call);
 }
@@ -123,7 +123,7 @@ void Registration::release() noexcept {
 
 Registry::Registry(std::shared_ptr<AgentCore> core) : core_(std::move(core)) {}
 
-Async<Registration> Registry::add(const ServiceSpec& service, const Call& call) {
+Async<Registration> Registry::add(const ServiceSpec& service, const Call& call) const {
   Result<Prepared> prepared = prepare(core_, service, call);
   if (!prepared.ok()) return prepared.status();
   auto added = core_->ask<Registration>(
@@ -151,7 +151,7 @@ Async<Registration> Registry::add(const ServiceSpec& service, const Call& call) 
 }
 
 Async<std::vector<Registration>> Registry::add_all(const std::vector<ServiceSpec>& services,
-                                                   const Call& call) {
+                                                   const Call& call) const {
   struct Batch {
     std::vector<model::ServiceSpec> specs;
     std::vector<std::shared_ptr<RegisteredService>> held;
@@ -198,7 +198,7 @@ Async<std::vector<Registration>> Registry::add_all(const std::vector<ServiceSpec
   });
 }
 
-Async<View<Instances>> Registry::find(std::string service, Lookup lookup) {
+Async<View<Instances>> Registry::find(std::string service, Lookup lookup) const {
   if (api::DirectBackend* const direct = core_->direct()) {
     return core_->ask<View<Instances>>(lookup.read.call, CallKind::kRead,
                                        [direct, service = std::move(service), lookup](
@@ -213,7 +213,7 @@ Async<View<Instances>> Registry::find(std::string service, Lookup lookup) {
       });
 }
 
-Watch<Instances> Registry::watch(std::string service, Lookup lookup) {
+Watch<Instances> Registry::watch(std::string service, Lookup lookup) const {
   if (api::DirectBackend* const direct = core_->direct()) {
     return api::make_direct_watch<Instances>(core_, [=](api::ViewCallback<Instances> callback) {
       return direct->watch_instances(service, lookup, std::move(callback));
@@ -226,7 +226,7 @@ Watch<Instances> Registry::watch(std::string service, Lookup lookup) {
   return api::make_watch<Instances>(core_, std::move(query), to_read(std::move(lookup)), std::move(convert));
 }
 
-Async<View<Instances>> Registry::execute(std::string prepared_query, Read read) {
+Async<View<Instances>> Registry::execute(std::string prepared_query, Read read) const {
   return api::read_once<View<Instances>>(
       *core_, model::ExecutePreparedQuery{std::move(prepared_query)}, api::to_model(std::move(read)),
       [](const model::Answer& answer) -> Result<View<Instances>> {
@@ -236,7 +236,7 @@ Async<View<Instances>> Registry::execute(std::string prepared_query, Read read) 
       });
 }
 
-Watch<Instances> Registry::watch_query(std::string prepared_query, Read read) {
+Watch<Instances> Registry::watch_query(std::string prepared_query, Read read) const {
   auto convert = [views = model::InstanceViews()](const model::Value& value) mutable {
     const model::CheckServiceNodes* rows = nodes_of(value);
     return views.next(rows == nullptr ? model::CheckServiceNodes() : *rows, api::to_instance);
@@ -245,7 +245,7 @@ Watch<Instances> Registry::watch_query(std::string prepared_query, Read read) {
                                     api::to_model(std::move(read)), std::move(convert));
 }
 
-Async<View<std::map<std::string, std::vector<std::string>>>> Registry::services(Read read) {
+Async<View<std::map<std::string, std::vector<std::string>>>> Registry::services(Read read) const {
   using Services = std::map<std::string, std::vector<std::string>>;
   return api::read_view<Services>(*core_, model::ListServices{}, api::to_model(std::move(read)),
                                   [](const model::Value& value) {

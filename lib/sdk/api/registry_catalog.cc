@@ -102,31 +102,31 @@ Async<Unit> remove_from_catalog(api::AgentCore& core, std::string node, std::str
 
 }  // namespace
 
-Async<View<std::vector<CatalogNode>>> Registry::nodes(Read read) {
+Async<View<std::vector<CatalogNode>>> Registry::nodes(Read read) const {
   return api::read_view<std::vector<CatalogNode>>(*core_, model::ListNodes{}, api::to_model(std::move(read)),
                                                   to_catalog_nodes);
 }
 
-Async<std::vector<std::string>> Registry::datacenters(const Call& call) {
+Async<std::vector<std::string>> Registry::datacenters(const Call& call) const {
   return api::read_once<std::vector<std::string>>(
       *core_, model::ListDatacenters{}, api::to_model(Read{.call = call}),
       [](const model::Answer& answer) { return std::get<model::Names>(answer.value()); });
 }
 
-Async<View<std::vector<CatalogCheck>>> Registry::checks(std::string service, Read read) {
+Async<View<std::vector<CatalogCheck>>> Registry::checks(std::string service, Read read) const {
   model::Query query = model::ListChecksInState{"any", {}};
   if (!service.empty()) query = model::ListServiceChecks{std::move(service), {}};
   return api::read_view<std::vector<CatalogCheck>>(*core_, std::move(query), api::to_model(std::move(read)),
                                                    to_catalog_checks);
 }
 
-Async<View<std::vector<CatalogCheck>>> Registry::node_checks(std::string node, Read read) {
+Async<View<std::vector<CatalogCheck>>> Registry::node_checks(std::string node, Read read) const {
   if (node.empty()) return invalid_argument("the node's name is required");
   return api::read_view<std::vector<CatalogCheck>>(*core_, model::ListNodeChecks{std::move(node)},
                                                    api::to_model(std::move(read)), to_catalog_checks);
 }
 
-Async<Unit> Registry::add_external(const ExternalService& service, const Call& call) {
+Async<Unit> Registry::add_external(const ExternalService& service, const Call& call) const {
   Result<model::RegisterCommand> command = to_registration(service);
   if (!command.ok()) return command.status();
   Call routed = call;
@@ -136,12 +136,12 @@ Async<Unit> Registry::add_external(const ExternalService& service, const Call& c
   return write_catalog(*core_, *std::move(command), routed);
 }
 
-Async<Unit> Registry::remove_external(std::string node, std::string service_id, const Call& call) {
+Async<Unit> Registry::remove_external(std::string node, std::string service_id, const Call& call) const {
   if (service_id.empty()) return invalid_argument("the service's ID is required");
   return remove_from_catalog(*core_, std::move(node), std::move(service_id), call);
 }
 
-Async<Unit> Registry::remove_external_node(std::string node, const Call& call) {
+Async<Unit> Registry::remove_external_node(std::string node, const Call& call) const {
   return remove_from_catalog(*core_, std::move(node), {}, call);
 }
 

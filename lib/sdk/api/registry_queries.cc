@@ -114,20 +114,20 @@ Async<Unit> change_query(api::AgentCore& core, model::PreparedQuery query, bool 
 
 }  // namespace
 
-Async<std::string> Registry::create_query(const PreparedQuerySpec& query, const Call& call) {
+Async<std::string> Registry::create_query(const PreparedQuerySpec& query, const Call& call) const {
   if (!query.id.empty()) return invalid_argument("PreparedQuerySpec::id must be empty for a new query");
   return write_query(*core_, to_prepared_query(query), false, call);
 }
 
-Async<Unit> Registry::update_query(const PreparedQuerySpec& query, const Call& call) {
+Async<Unit> Registry::update_query(const PreparedQuerySpec& query, const Call& call) const {
   return change_query(*core_, to_prepared_query(query), false, call);
 }
 
-Async<Unit> Registry::delete_query(std::string id, const Call& call) {
+Async<Unit> Registry::delete_query(std::string id, const Call& call) const {
   return change_query(*core_, {.id = std::move(id)}, true, call);
 }
 
-Async<View<std::vector<PreparedQuerySpec>>> Registry::queries(Read read) {
+Async<View<std::vector<PreparedQuerySpec>>> Registry::queries(Read read) const {
   using Specs = std::vector<PreparedQuerySpec>;
   if (!read.filter.empty()) return invalid_argument("prepared queries cannot be filtered");
   return api::read_view<Specs>(

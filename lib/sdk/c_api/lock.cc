@@ -39,7 +39,7 @@ bool read_session_option(const Option& option, SessionSpec& spec) {
 
 /// Takes a key with `acquire`, a member of Lock or LeaderElection.
 template <class Contender>
-discovery_code contend(Async<Held> (Contender::*acquire)(const Call&), discovery_session* session,
+discovery_code contend(Async<Held> (Contender::*acquire)(const Call&) const, discovery_session* session,
                        const char* key, const void* value, size_t size, const discovery_call* call,
                        discovery_lock** out) {
   return create(out, [&] {

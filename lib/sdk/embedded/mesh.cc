@@ -42,7 +42,7 @@ Watch<T> watch_mesh_topic(const std::shared_ptr<api::MeshMember>& member, api::M
 
 }  // namespace
 
-Async<Mesh> Agent::join_mesh(std::string service, const Call& call) {
+Async<Mesh> Agent::join_mesh(std::string service, const Call& call) const {
   if (service.empty() || service.find_first_of("/*") != std::string::npos)
     return Status(Code::kInvalidArgument,
                   base::go_quote(service) + " is not a valid service name in the mesh");

@@ -55,8 +55,7 @@ AnyWatch watch_parsed_key(const KVStore& kv, const std::string& key, const Read&
     if (!pair) return Status(Code::kNotFound, "the configuration \"" + parser.name() + "\" does not exist");
     return parser.parse(pair->value);
   };
-  return recipes::DerivedWatch::start(core, KVStore(kv).watch_key(key, read),
-                                      {std::move(type), std::move(derive)});
+  return recipes::DerivedWatch::start(core, kv.watch_key(key, read), {std::move(type), std::move(derive)});
 }
 
 AnyWatch watch_parsed_prefix(const KVStore& kv, const std::string& prefix, const Read& read, ValueType type,
@@ -72,7 +71,7 @@ AnyWatch watch_parsed_prefix(const KVStore& kv, const std::string& prefix, const
       values.emplace_hint(values.end(), pair.key.substr(parser.name().size()), pair.value);
     return parser.parse(std::move(values));
   };
-  return recipes::DerivedWatch::start(core, KVStore(kv).watch(prefix, read),
+  return recipes::DerivedWatch::start(core, kv.watch(prefix, read),
                                       {.type = std::move(type),
                                        .derive = std::move(derive),
                                        .must_be_whole = "the configuration \"" + prefix + "\""});
