@@ -5,7 +5,9 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
+#include <discovery/export.h>
 #include <discovery/instance.h>
 
 namespace discovery::inline v0 {
@@ -27,5 +29,10 @@ struct Metric {
   double min = 0;
   double max = 0;
 };
+
+/// The metrics in Prometheus' text format 0.0.4, where "remote.up" becomes `discovery_remote_up`. A sample
+/// becomes a summary without quantiles. Any order is allowed, and metrics with the same name and labels are
+/// added up. Pure.
+DISCOVERY_EXPORT std::string prometheus_text(const std::vector<Metric>& metrics);
 
 }  // namespace discovery::inline v0

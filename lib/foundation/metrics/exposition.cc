@@ -3,7 +3,10 @@
 #include <charconv>
 #include <cmath>
 #include <cstdio>
+#include <map>
 #include <utility>
+
+#include <discovery/metric.h>
 
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/foundation/metrics/registry.h"
@@ -95,6 +98,12 @@ void append_line(std::string& out, const std::string& name, const std::string& l
   out += '\n';
 }
 
+void append_totals(std::string& out, const std::string& name, const std::string& labels,
+                   const Aggregate& total) {
+  append_line(out, name + "_sum", labels, total.sum);
+  append_line(out, name + "_count", labels, static_cast<double>(total.count));
+}
+
 void append_summary(std::string& out, const std::string& name, const Series& series, Duration now) {
   std::vector<float> sorted;
   for (std::size_t i = 0; i < series.recent.size(); ++i)
@@ -110,8 +119,7 @@ void append_summary(std::string& out, const std::string& name, const Series& ser
     }
     append_line(out, name, label_text(series.labels, text), value);
   }
-  append_line(out, name + "_sum", label_text(series.labels), series.total.sum);
-  append_line(out, name + "_count", label_text(series.labels), static_cast<double>(series.total.count));
+  append_totals(out, name, label_text(series.labels), series.total);
 }
 
 constexpr std::string_view type_name(Kind kind) {
@@ -124,6 +132,16 @@ constexpr std::string_view type_name(Kind kind) {
       return "summary";
   }
   return "";
+}
+
+void append_heading(std::string& out, const std::string& name, Kind kind) {
+  out.append("# HELP ").append(name).append(" ").append(name).append("\n# TYPE ").append(name);
+  out.append(" ").append(type_name(kind)).append("\n");
+}
+
+Kind kind_of(const Metric& metric) {
+  if (metric.kind == MetricKind::kGauge) return Kind::kGauge;
+  return metric.kind == MetricKind::kCounter ? Kind::kCounter : Kind::kSample;
 }
 
 }  // namespace
@@ -177,8 +195,7 @@ std::string Registry::to_prometheus() {
     if (!series->allowed || (is_old && !series->declared)) continue;
     const std::string name = prometheus_name(full_name(*series));
     if (name != previous) {
-      out.append("# HELP ").append(name).append(" ").append(name).append("\n# TYPE ").append(name);
-      out.append(" ").append(type_name(series->kind)).append("\n");
+      append_heading(out, name, series->kind);
       previous = name;
     }
     switch (series->kind) {
@@ -198,3 +215,32 @@ std::string Registry::to_prometheus() {
 }
 
 }  // namespace discovery::metrics
+
+namespace discovery::inline v0 {
+
+std::string prometheus_text(const std::vector<Metric>& metrics) {
+  struct Family {
+    metrics::Kind kind{};
+    std::map<std::string, metrics::Aggregate> by_labels;
+  };
+  std::map<std::string, Family> families;
+  for (const Metric& metric : metrics) {
+    Family& family = families[metrics::prometheus_name("discovery." + metric.name)];
+    family.kind = metrics::kind_of(metric);
+    metrics::Aggregate& total =
+        family.by_labels[metrics::label_text({metric.labels.begin(), metric.labels.end()})];
+    total.sum += metric.value;
+    total.count += metric.count;
+  }
+  std::string out;
+  for (const auto& [name, family] : families) {
+    metrics::append_heading(out, name, family.kind);
+    for (const auto& [labels, total] : family.by_labels) {
+      family.kind == metrics::Kind::kSample ? metrics::append_totals(out, name, labels, total)
+                                            : metrics::append_line(out, name, labels, total.sum);
+    }
+  }
+  return out;
+}
+
+}  // namespace discovery::inline v0
