@@ -70,6 +70,7 @@ class DISCOVERY_EXPORT Agent {
   /// finish, and watches end with kCancelled. A service whose Registration still exists stays on a remote
   /// agent until its lease expires. Blocks for at most two seconds, and until any running CallCheck returns;
   /// does not block on the agent's own thread. Does nothing in the child of a fork.
+  /// AgentOptions::observer gets up to another kStopGrace for the remaining changes.
   ~Agent();
   Agent(const Agent&) = delete;
   Agent& operator=(const Agent&) = delete;
@@ -143,7 +144,7 @@ class DISCOVERY_EXPORT Agent {
   /// The name of the node that this agent registers services on. In remote mode, fails with kUnavailable
   /// until the remote agent has been reached.
   Async<std::string> node() const;
-  /// The agent's current metrics. In remote mode they cover only its connections.
+  /// The agent's current metrics. In remote mode they cover its connections and state changes.
   Async<std::vector<Metric>> metrics() const;
   /// The addresses of the HTTP and DNS listeners, such as "127.0.0.1:8500"; empty if there is none.
   const std::string& http_address() const noexcept;

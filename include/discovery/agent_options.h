@@ -6,11 +6,13 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 #include <vector>
 
 #include <discovery/export.h>
 #include <discovery/instance.h>
+#include <discovery/observer.h>
 #include <discovery/status.h>
 #include <discovery/tls.h>
 
@@ -90,6 +92,10 @@ struct AgentOptions {
   /// Remote only: the most blocking queries at a time, each on its own connection; further ones take turns.
   /// With Consul or a discoveryd before 0.3, every watch, held lock and session needs one. At least 1.
   std::size_t max_blocking_queries = 64;
+
+  /// Receives changes of the connection, watches, renewals and terms (docs/developers/observing.md), in order
+  /// and on a thread of its own. If more than 4,096 are waiting, the oldest are dropped.
+  std::shared_ptr<Observer> observer{};
 };
 
 /// Returns `options` with the values of CONSUL_HTTP_ADDR, CONSUL_HTTP_SSL, CONSUL_HTTP_SSL_VERIFY,

@@ -9,6 +9,15 @@
 #include "lib/foundation/base/lifetime.h"
 
 namespace discovery::remote {
+namespace {
+
+std::string url_list(const Options& options) {
+  std::string list;
+  for (const std::string& url : options.urls) list.append(list.empty() ? "" : ",").append(url);
+  return list;
+}
+
+}  // namespace
 
 struct Link::Calling {
   /// Ends the call from whatever thread asks for it.
@@ -37,6 +46,7 @@ Link::Link(env::Env& env, const Options& options, std::vector<ServerUrl> urls,
     : env_(env),
       options_(options),
       connections_(env, options, std::move(urls), std::move(tls)),
+      tracker_(base::StateTracker::connection(options.observer, url_list(options))),
       pulse_timer_(env.make_timer()) {
   connections_.on_idle_closed([this] { suspect(); });  // it may have been started anew
 }
@@ -154,6 +164,7 @@ void Link::note(const Status& failure, bool sent) {
 void Link::come_up() {
   failures_ = 0;
   outage_.note_success();
+  tracker_.note({});
   if (state_ == State::kUp) return;
   if (state_ == State::kDown) env_.log().write(Level::kInfo, "remote", "the agent is reachable again");
   state_ = State::kUp;
@@ -172,6 +183,7 @@ void Link::go_down(const Status& why) {
   const bool news = outage_.note_failure(why);
   state_ = State::kDown;
   why_ = why;
+  tracker_.note(why);
   if (watched() && !pulse_) arm_pulse(retry_delay(failures_++));
   if (!news) return;
   env_.log().write(Level::kWarn, "remote", "the agent cannot be reached: " + std::string(why.message()));
@@ -207,6 +219,7 @@ void Link::on_pulse(const Ending& ending) {
     return go_down({Code::kUnavailable, ending.response.status().message()});
   }
   heard_at_ = env_.clock().monotonic();
+  tracker_.note({});
   if (state_ == State::kUp)
     return arm_pulse(options_.limits.pulse + env_.random().below(options_.limits.pulse / 4));
   come_up();

@@ -15,6 +15,7 @@
 #include "lib/agent/remote/options.h"
 #include "lib/agent/remote/server_url.h"
 #include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/base/state_tracker.h"
 #include "lib/foundation/env/env.h"
 #include "lib/net/tls/connection.h"
 
@@ -98,6 +99,7 @@ class Link {
   State state_ = State::kUp;
   Status why_;
   base::RetryState outage_;
+  base::StateTracker tracker_;
   std::uint32_t failures_ = 0;  // pulses in a row
   Duration heard_at_{};
   bool watched() const noexcept { return watchers_ > 0; }

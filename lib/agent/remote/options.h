@@ -2,9 +2,11 @@
 
 #include <chrono>
 #include <cstddef>
+#include <memory>
 #include <string>
 #include <vector>
 
+#include <discovery/observer.h>
 #include <discovery/types.h>
 
 #include "lib/foundation/base/retry.h"
@@ -61,6 +63,7 @@ struct Options {
   /// may use a directory.
   std::string cache_dir{};
   Limits limits{};
+  std::shared_ptr<Observer> observer{};  ///< called on the loop, so it must not block
 };
 
 }  // namespace discovery::remote

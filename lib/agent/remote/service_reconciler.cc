@@ -248,6 +248,7 @@ void ServiceReconciler::finish_step(const Status& status) {
   const bool is_first = !retry_.is_failing();
   const bool is_new = retry_.note_failure(status);
   if (is_first && status.code() == Code::kNotFound) return advance();  // the agent has lost the service
+  if (desired_) tracker_.note(status);
   if (is_new && link_.up()) log(Level::kWarn, "cannot update the agent, retrying: " + status.message());
   const Duration next_attempt = step_began_ + retry_.next_delay(link_.env().random());
   const bool timed_out = now() - step_began_ >= kShortestStepTimeout;  // that was pause enough
@@ -259,6 +260,7 @@ void ServiceReconciler::finish_step(const Status& status) {
 
 void ServiceReconciler::settle() {
   busy_ = false;
+  if (desired_) tracker_.note({});
   if (retry_.note_success()) log(Level::kInfo, "the agent is up to date again");
   std::optional<Duration> wake = desired_ ? desired_->next_expiry() : std::nullopt;
   if (recheck_at_) wake = std::min(wake.value_or(Duration::max()), *recheck_at_);

@@ -12,6 +12,7 @@
 #include "lib/agent/remote/service_copies.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/base/retry.h"
+#include "lib/foundation/base/state_tracker.h"
 
 namespace discovery::remote {
 
@@ -107,6 +108,7 @@ class ServiceReconciler final : private Link::Observer {
   Done waiter_;
   std::stop_source step_stop_{std::nostopstate};
   base::RetryState retry_;
+  base::StateTracker tracker_ = base::StateTracker::renewal(link_.options().observer, id_);
   std::unique_ptr<env::Timer> timer_;
   base::Lifetime lifetime_;
 };

@@ -64,9 +64,11 @@ AgentCore::AgentCore(std::shared_ptr<Executor> host) : host_(std::move(host)) {}
 
 AgentCore::~AgentCore() = default;
 
-std::shared_ptr<AgentCore> AgentCore::create(std::shared_ptr<Executor> host) {
+std::shared_ptr<AgentCore> AgentCore::create(std::shared_ptr<Executor> host,
+                                             std::shared_ptr<Observer> observer) {
   std::shared_ptr<AgentCore> core(new AgentCore(host));
   core->executor_ = host ? std::move(host) : std::make_shared<LoopExecutor>(core);
+  core->observer_ = std::move(observer);
   return core;
 }
 

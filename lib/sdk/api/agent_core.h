@@ -25,6 +25,7 @@
 #include "lib/foundation/base/exiting.h"
 #include "lib/foundation/base/fork_mark.h"
 #include "lib/foundation/base/retry.h"
+#include "lib/foundation/base/state_tracker.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/loop_tasks.h"
 #include "lib/sdk/api/function_checks.h"
@@ -227,7 +228,8 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   using Parts = node::Parts;
 
   /// Completions run on `host`; without one, on the loop.
-  static std::shared_ptr<AgentCore> create(std::shared_ptr<Executor> host);
+  static std::shared_ptr<AgentCore> create(std::shared_ptr<Executor> host,
+                                           std::shared_ptr<Observer> observer = nullptr);
   ~AgentCore();
 
   /// The agent is there. Threads: the loop's.
@@ -266,6 +268,8 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   bool is_writing() const noexcept { return in_process_ && writes_ > 0; }
   /// Null unless a URL has selected a backend other than Consul's API. Threads: any may test it.
   DirectBackend* direct() const noexcept { return direct_; }
+  /// Receives state changes without blocking; null unless this belongs to an Agent. Threads: any.
+  const std::shared_ptr<Observer>& observer() const noexcept { return observer_; }
   /// Where callbacks run. Threads: any.
   const std::shared_ptr<Executor>& executor() const noexcept { return executor_; }
 
@@ -333,6 +337,7 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   mutable std::atomic<int> writes_ = 0;
   const std::shared_ptr<Executor> host_;
   std::shared_ptr<Executor> executor_;
+  std::shared_ptr<Observer> observer_;
   bool defers_completions_ = false;
   mutable bool in_callback_ = false;
   bool in_process_ = true;                                // as attach() has said, before there were handles

@@ -78,6 +78,7 @@ class ClusterPoller final : public std::enable_shared_from_this<ClusterPoller> {
 
   void update(ClusterView view) {
     failing_ = false;
+    tracker_.note({});
     last_.meta.as_of = core_->parts().env->clock().wall();
     if (std::exchange(last_.meta.live, true) && view == *last_.value) return;
     ++last_.meta.index;
@@ -87,6 +88,7 @@ class ClusterPoller final : public std::enable_shared_from_this<ClusterPoller> {
   }
 
   void fail(const Status& cause) {
+    tracker_.note(cause);
     if (!std::exchange(failing_, true)) channel_->fail(cause);
     if (std::exchange(last_.meta.live, false)) publish();
   }
@@ -98,6 +100,7 @@ class ClusterPoller final : public std::enable_shared_from_this<ClusterPoller> {
   const std::weak_ptr<void> watch_;
   View<ClusterView> last_;
   bool failing_ = false;
+  base::StateTracker tracker_ = base::StateTracker::watch(core_->observer(), "cluster");
 };
 
 }  // namespace

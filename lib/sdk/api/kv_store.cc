@@ -199,13 +199,13 @@ Async<Index> KVStore::commit(std::vector<KvOperation> operations, const Call& ca
 }
 
 Watch<std::optional<KvPair>> KVStore::watch_key(std::string key, Read read) const {
-  return api::make_watch<std::optional<KvPair>>(core_, model::GetKey{std::move(key)},
-                                                to_model(std::move(read)), to_key);
+  const model::GetKey query{std::move(key)};
+  return api::make_watch<std::optional<KvPair>>(core_, query.key, query, to_model(std::move(read)), to_key);
 }
 
 Watch<KvPairs> KVStore::watch(std::string prefix, Read read) const {
-  return api::make_watch<KvPairs>(core_, model::ListKeysWithValues{std::move(prefix)},
-                                  to_model(std::move(read)), to_pairs);
+  const model::ListKeysWithValues query{std::move(prefix)};
+  return api::make_watch<KvPairs>(core_, query.prefix, query, to_model(std::move(read)), to_pairs);
 }
 
 Changes<KvPair> diff(const KvPairs& before, const KvPairs& after) {

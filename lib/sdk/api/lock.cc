@@ -121,12 +121,12 @@ Watch<std::optional<Leader>> watch_leader(const std::shared_ptr<api::AgentCore>&
                                           Read read) {
   using Seen = std::optional<Leader>;
   if (api::DirectBackend* const direct = core->direct()) {
-    return api::make_direct_watch<Seen>(core, [=](api::ViewCallback<Seen> callback) {
+    return api::make_direct_watch<Seen>(core, key, [=](api::ViewCallback<Seen> callback) {
       return direct->watch_leader(key, read, std::move(callback));
     });
   }
-  return api::make_watch<Seen>(core, model::GetKey{std::move(key)}, api::to_model(std::move(read)),
-                               to_leader);
+  const model::GetKey query{std::move(key)};
+  return api::make_watch<Seen>(core, query.key, query, api::to_model(std::move(read)), to_leader);
 }
 
 }  // namespace

@@ -88,7 +88,10 @@ void SessionKeeper::on_answer(const model::Answer& answer) {
 }
 
 void SessionKeeper::renew_in(Duration delay) {
-  expiry_->start(std::max(state_->deadline() - now(), Duration::zero()), [this] { lose(); });
+  expiry_->start(std::max(state_->deadline() - now(), Duration::zero()), [this] {
+    tracker_.note({Code::kDeadlineExceeded, "the session was not renewed in time"});
+    lose();
+  });
   renewal_->start(delay, [this] { renew(); });
 }
 
@@ -100,6 +103,7 @@ void SessionKeeper::renew() {
       ->renew_session(state_->id(),
                       {.token = scope_.token, .datacenter = scope_.datacenter, .timeout = ttl_ / kRenewals})
       .then(lifetime_.guard([this, begun](const Result<model::SessionPtr>& renewed) {
+        tracker_.note(renewed.status());
         if (renewed.ok()) {
           retry_.note_success();
           state_->set_deadline(std::max(state_->deadline(), begun + ttl_));

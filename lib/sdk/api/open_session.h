@@ -96,6 +96,7 @@ class SessionKeeper final : public Attached, private model::Sink {
   std::unique_ptr<env::Timer> renewal_;
   std::unique_ptr<env::Timer> expiry_;
   base::RetryState retry_;
+  base::StateTracker tracker_ = base::StateTracker::renewal(state_->core()->observer(), state_->id());
   base::Lifetime lifetime_;
 };
 

@@ -215,15 +215,16 @@ Async<View<Instances>> Registry::find(std::string service, Lookup lookup) const 
 
 Watch<Instances> Registry::watch(std::string service, Lookup lookup) const {
   if (api::DirectBackend* const direct = core_->direct()) {
-    return api::make_direct_watch<Instances>(core_, [=](api::ViewCallback<Instances> callback) {
+    return api::make_direct_watch<Instances>(core_, service, [=](api::ViewCallback<Instances> callback) {
       return direct->watch_instances(service, lookup, std::move(callback));
     });
   }
   auto convert = [views = model::InstanceViews()](const model::Value& value) mutable {
     return views.next(std::get<model::CheckServiceNodes>(value), api::to_instance);
   };
-  model::ListServiceHealth query = to_query(std::move(service), lookup);
-  return api::make_watch<Instances>(core_, std::move(query), to_read(std::move(lookup)), std::move(convert));
+  const model::ListServiceHealth query = to_query(std::move(service), lookup);
+  return api::make_watch<Instances>(core_, query.service, query, to_read(std::move(lookup)),
+                                    std::move(convert));
 }
 
 Async<View<Instances>> Registry::execute(std::string prepared_query, Read read) const {
@@ -241,7 +242,8 @@ Watch<Instances> Registry::watch_query(std::string prepared_query, Read read) co
     const model::CheckServiceNodes* rows = nodes_of(value);
     return views.next(rows == nullptr ? model::CheckServiceNodes() : *rows, api::to_instance);
   };
-  return api::make_watch<Instances>(core_, model::ExecutePreparedQuery{std::move(prepared_query)},
+  const std::string subject = prepared_query;
+  return api::make_watch<Instances>(core_, subject, model::ExecutePreparedQuery{std::move(prepared_query)},
                                     api::to_model(std::move(read)), std::move(convert));
 }
 

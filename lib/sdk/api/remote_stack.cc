@@ -40,6 +40,7 @@ Result<remote::Options> to_remote(const AgentOptions& options) {
   if (options.max_blocking_queries == 0) return bad_option("max_blocking_queries", "must be at least 1");
   remote.limits.max_waiting = options.max_blocking_queries;
   remote.token = *token;
+  remote.observer = options.observer;
   remote.cache_dir = options.data_dir;
   remote.tls = *tls;
   remote.tls_server_name = options.tls.server_name;

@@ -1,5 +1,6 @@
 #include "lib/sdk/api/running_agent.h"
 
+#include <algorithm>
 #include <thread>
 #include <utility>
 
@@ -15,8 +16,11 @@
 namespace discovery::api {
 namespace {
 
-node::MakeStack stack_maker(const AgentOptions& options, const LocalHost& host) {
-  return [options, host](env::Env& env) -> Result<std::unique_ptr<node::Stack>> {
+/// The stack gets `queue` as its observer, so no part of it can call the program's.
+node::MakeStack stack_maker(AgentOptions options, std::shared_ptr<ObserverQueue> queue,
+                            const LocalHost& host) {
+  options.observer = std::move(queue);
+  return [options = std::move(options), host](env::Env& env) -> Result<std::unique_ptr<node::Stack>> {
     if (Status status = check_options_fit_mode(options, env.log()); !status.ok()) return status;
     if (uses_direct_backend(options)) return make_direct_stack(env, options);
     if (options.mode == Mode::kRemote)
@@ -46,12 +50,14 @@ Result<std::unique_ptr<RunningAgent>> RunningAgent::start(const AgentOptions& op
   const auto log = std::make_shared<env::LogTap>(std::move(environment.log));
   environment.log = log;
   auto files = std::make_unique<CredentialFiles>(options);
-  auto started = start(stack_maker(options, {.on_fatal = environment.on_fatal, .log = log}), environment);
-  if (!started.ok()) return started;
-  RunningAgent& self = **started;
-  self.follow(std::move(files));
-  if (self.thread_) add_exit_handling(self.core_, *self.thread_);
-  return started;
+  std::unique_ptr<RunningAgent> self(
+      new RunningAgent(environment.executor, std::make_shared<ObserverQueue>()));
+  if (Status status = self->changes_->start(options.observer, nullptr); !status.ok()) return status;
+  node::MakeStack make = stack_maker(options, self->changes_, {.on_fatal = environment.on_fatal, .log = log});
+  if (Status status = self->begin_in(environment, std::move(make)); !status.ok()) return status;
+  self->follow(std::move(files));
+  if (self->thread_) add_exit_handling(self->core_, *self->thread_);
+  return self;
 }
 
 void RunningAgent::follow(std::unique_ptr<CredentialFiles> files) {
@@ -61,35 +67,43 @@ void RunningAgent::follow(std::unique_ptr<CredentialFiles> files) {
 
 Result<std::unique_ptr<RunningAgent>> RunningAgent::start(node::MakeStack make,
                                                           const Environment& environment) {
+  std::unique_ptr<RunningAgent> self(new RunningAgent(environment.executor));
+  if (Status status = self->begin_in(environment, std::move(make)); !status.ok()) return status;
+  return self;
+}
+
+Status RunningAgent::begin_in(const Environment& environment, node::MakeStack make) {
   if (environment.io_context != nullptr && environment.asio_version != ASIO_VERSION) {
     return Status(Code::kFailedPrecondition,
                   "Asio version mismatch: the program uses " + std::to_string(environment.asio_version) +
                       ", but the library was built with " + std::to_string(ASIO_VERSION));
   }
-  std::unique_ptr<RunningAgent> self(new RunningAgent(environment.executor));
   if (environment.io_context != nullptr) {
     auto env = env::AsioEnv::create(environment);
     if (!env.ok()) return env.status();
-    self->env_ = *std::move(env);
-    if (Status status = self->begin_on(*self->env_, std::move(make)); !status.ok()) return status;
-    return self;
+    env_ = *std::move(env);
+    return begin_on(*env_, std::move(make));
   }
   node::StackThread::Hooks hooks;
-  hooks.begin = [raw = self.get()](env::Env& env, node::Stack& stack) { raw->begin(env, stack, true); };
-  hooks.end = [core = self->core_] { core->detach(); };
-  hooks.is_busy = [core = self->core_] { return core->is_writing(); };
+  hooks.begin = [this](env::Env& env, node::Stack& stack) { begin(env, stack, true); };
+  hooks.end = [core = core_] { core->detach(); };
+  hooks.is_busy = [core = core_] { return core->is_writing(); };
   auto thread = node::StackThread::start(environment, std::move(make), std::move(hooks));
   if (!thread.ok()) return thread.status();
-  self->thread_ = *std::move(thread);
-  return self;
+  thread_ = *std::move(thread);
+  return {};
 }
 
 Result<std::unique_ptr<RunningAgent>> RunningAgent::start_on(env::Env& env, const AgentOptions& options,
                                                              std::shared_ptr<Executor> executor) {
   auto files = std::make_unique<CredentialFiles>(options);
-  auto started = start_on(env, stack_maker(options, {.dns_over_udp = false}), std::move(executor));
-  if (started.ok()) (*started)->follow(std::move(files));
-  return started;
+  std::unique_ptr<RunningAgent> self(
+      new RunningAgent(std::move(executor), std::make_shared<ObserverQueue>()));
+  if (Status status = self->changes_->start(options.observer, &env); !status.ok()) return status;
+  node::MakeStack make = stack_maker(options, self->changes_, {.dns_over_udp = false});
+  if (Status status = self->begin_on(env, std::move(make)); !status.ok()) return status;
+  self->follow(std::move(files));
+  return self;
 }
 
 Result<std::unique_ptr<RunningAgent>> RunningAgent::start_on(env::Env& env, node::MakeStack make,
@@ -131,9 +145,11 @@ void RunningAgent::end(std::unique_ptr<RunningAgent> running) {
 Async<std::vector<Metric>> RunningAgent::metrics() const {
   using Metrics = std::vector<Metric>;
   return core_->ask<Metrics>(
-      {}, CallKind::kRead, [](const AgentCore::Parts& parts, Completion<Metrics> done) {
+      {}, CallKind::kRead, [changes = changes_](const AgentCore::Parts& parts, Completion<Metrics> done) {
         Metrics found;
         parts.metrics->read([&](const metrics::Series& series) { found.push_back(to_metric(series)); });
+        if (changes) changes->append_metrics(found);
+        std::ranges::stable_sort(found, {}, &Metric::name);
         done(std::move(found));
       });
 }
@@ -141,6 +157,9 @@ Async<std::vector<Metric>> RunningAgent::metrics() const {
 RunningAgent::~RunningAgent() {
   if (thread_) remove_exit_handling(*core_);
   if (stack_) core_->detach();  // a thread's hooks do it there
+  thread_.reset();
+  stack_.reset();
+  if (changes_) changes_->close(Agent::kStopGrace);
 }
 
 }  // namespace discovery::api

@@ -13,6 +13,7 @@
 #include "lib/foundation/env/asio_env.h"
 #include "lib/sdk/api/agent_core.h"
 #include "lib/sdk/api/credential_files.h"
+#include "lib/sdk/api/observer_queue.h"
 
 namespace discovery::api {
 
@@ -45,11 +46,14 @@ class RunningAgent {
   Async<std::vector<Metric>> metrics() const;
 
  private:
-  explicit RunningAgent(std::shared_ptr<Executor> executor) : core_(AgentCore::create(std::move(executor))) {}
+  explicit RunningAgent(std::shared_ptr<Executor> executor, std::shared_ptr<ObserverQueue> changes = nullptr)
+      : changes_(std::move(changes)), core_(AgentCore::create(std::move(executor), changes_)) {}
+  Status begin_in(const Environment& environment, node::MakeStack make);
   void begin(env::Env& env, node::Stack& stack, bool has_own_thread);
   void follow(std::unique_ptr<CredentialFiles> files);
   Status begin_on(env::Env& env, node::MakeStack make);
 
+  const std::shared_ptr<ObserverQueue> changes_;  // null unless it is an Agent
   const std::shared_ptr<AgentCore> core_;
   std::string http_, dns_;
   std::unique_ptr<CredentialFiles> credential_files_;  // null unless it is an Agent

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
 #include <utility>
 #include <variant>
 
@@ -20,8 +21,10 @@ inline Status agent_stopped() { return {Code::kCancelled, "the agent has stopped
 template <class T>
 class ChannelSource : public Attached {
  public:
-  explicit ChannelSource(std::shared_ptr<AgentCore> core)
+  /// `subject` names the watch in state changes.
+  ChannelSource(std::shared_ptr<AgentCore> core, const std::string& subject)
       : core_(std::move(core)),
+        tracker_(base::StateTracker::watch(core_->observer(), subject)),
         channel_(std::make_shared<detail::Channel>(
             core_->executor(), std::make_shared<detail::PublishedView<T>>(
                                    View<T>{{.live = false}, std::make_shared<const T>()}))) {}
@@ -33,11 +36,13 @@ class ChannelSource : public Attached {
   /// The backend logs outages itself.
   void fail(const Status& status) {
     failing_ = true;
+    tracker_.note(status);
     if (!base::is_outage(status) && core_->watch_errors().note_failure(status))
       core_->parts().env->log().write(Level::kWarn, "api", "a watch is failing: " + status.message());
     channel_->fail(status);
   }
   void publish(View<T> view) {
+    if (view.meta.live) tracker_.note({});
     if (view.meta.live && std::exchange(failing_, false)) core_->watch_errors().note_success();
     channel_->publish(std::make_shared<detail::PublishedView<T>>(std::move(view)));
   }
@@ -62,6 +67,7 @@ class ChannelSource : public Attached {
 
  private:
   const std::shared_ptr<AgentCore> core_;
+  base::StateTracker tracker_;
   const std::shared_ptr<detail::Channel> channel_;
   std::unique_ptr<model::WatchHandle> handle_;
   bool failing_ = false;
@@ -100,8 +106,8 @@ Watch<T> start_watch(const std::shared_ptr<ChannelSource<T>>& source,
 template <class T, class Convert>
 class WatchSource final : public ChannelSource<T>, private model::Sink {
  public:
-  WatchSource(std::shared_ptr<AgentCore> core, Convert convert)
-      : ChannelSource<T>(std::move(core)), convert_(std::move(convert)) {}
+  WatchSource(std::shared_ptr<AgentCore> core, const std::string& subject, Convert convert)
+      : ChannelSource<T>(std::move(core), subject), convert_(std::move(convert)) {}
 
   std::unique_ptr<model::WatchHandle> open(const model::Query& query, model::Read read) {
     read.pace = kPace;
@@ -142,9 +148,9 @@ class WatchSource final : public ChannelSource<T>, private model::Sink {
 
 /// Watches `query`: see WatchSource. Threads: any.
 template <class T, class Convert>
-Watch<T> make_watch(const std::shared_ptr<AgentCore>& core, model::Query query, model::Read read,
-                    Convert convert) {
-  const auto source = std::make_shared<WatchSource<T, Convert>>(core, std::move(convert));
+Watch<T> make_watch(const std::shared_ptr<AgentCore>& core, const std::string& subject, model::Query query,
+                    model::Read read, Convert convert) {
+  const auto source = std::make_shared<WatchSource<T, Convert>>(core, subject, std::move(convert));
   return start_watch<T>(source,
                         [raw = source.get(), query = std::move(query), read = std::move(read)]() mutable {
                           return raw->open(query, std::move(read));
@@ -153,8 +159,8 @@ Watch<T> make_watch(const std::shared_ptr<AgentCore>& core, model::Query query, 
 
 /// A watch of a DirectBackend. `open(callback)` runs on the loop and returns its handle. Threads: any.
 template <class T, class Open>
-Watch<T> make_direct_watch(const std::shared_ptr<AgentCore>& core, Open open) {
-  const auto source = std::make_shared<ChannelSource<T>>(core);
+Watch<T> make_direct_watch(const std::shared_ptr<AgentCore>& core, const std::string& subject, Open open) {
+  const auto source = std::make_shared<ChannelSource<T>>(core, subject);
   return start_watch<T>(source, [raw = source.get(), open = std::move(open)] {
     return open(
         [raw](const Result<View<T>>& view) { view.ok() ? raw->publish(*view) : raw->fail(view.status()); });

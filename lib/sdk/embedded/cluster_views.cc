@@ -119,11 +119,13 @@ struct ClusterViews::PendingQuery {
 };
 
 ClusterViews::ClusterViews(env::Env& env, model::Backend& backend, std::string datacenter,
-                           const std::string& data_dir, std::function<std::string()> default_token)
+                           const std::string& data_dir, std::function<std::string()> default_token,
+                           std::shared_ptr<Observer> observer)
     : env_(env),
       backend_(backend),
       datacenter_(std::move(datacenter)),
       default_token_(std::move(default_token)),
+      connection_(base::StateTracker::connection(std::move(observer), datacenter_)),
       timer_(env.make_timer()) {
   if (!data_dir.empty()) saved_.emplace(env, data_dir + "/views");
 }
@@ -220,6 +222,7 @@ void ClusterViews::on_probe(const Result<model::Answer>& leader) {
     failed_probes_ = std::min(failed_probes_ + 1, kFailedProbes);
     if (failed_probes_ == kFailedProbes) outage_ = {Code::kUnavailable, failure.message()};
   }
+  if (failure.ok() || !outage_.ok()) connection_.note(outage_);
   probe_in(is_outage(failure) ? kProbeRetry : kProbeInterval);
   for (Watched* watched : watches_) watched->refresh();
 }

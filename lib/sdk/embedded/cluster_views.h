@@ -8,6 +8,7 @@
 #include <string>
 
 #include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/base/state_tracker.h"
 #include "lib/model/backend.h"
 #include "lib/sdk/api/views.h"
 #include "lib/sdk/embedded/saved_views.h"
@@ -34,7 +35,7 @@ class ClusterViews final : public Views {
   /// `env` and `backend` must outlive it. With an empty `data_dir` nothing is saved. `default_token` returns
   /// the token that `backend` gives calls without one.
   ClusterViews(env::Env& env, model::Backend& backend, std::string datacenter, const std::string& data_dir,
-               std::function<std::string()> default_token);
+               std::function<std::string()> default_token, std::shared_ptr<Observer> observer);
 
   std::unique_ptr<model::WatchHandle> watch(model::Query query, model::Read read, model::Sink& sink) override;
   void query(model::Query query, model::Read read, Async<model::Answer>::Callback done) override;
@@ -54,6 +55,7 @@ class ClusterViews final : public Views {
   model::Backend& backend_;
   const std::string datacenter_;
   const std::function<std::string()> default_token_;
+  base::StateTracker connection_;
   std::optional<SavedViews> saved_;
   std::uint64_t denials_ = 0;
   std::list<Watched*> watches_;

@@ -169,8 +169,9 @@ LocalStack::Done LocalStack::audited(model::Activity activity, const Call& call,
 std::unique_ptr<Views> LocalStack::make_views() {
   const agent::NodeAgent& own = node_agent();
   if (!own.in_cluster()) return nullptr;
-  return std::make_unique<ClusterViews>(env_, *parts().backend, own.self().datacenter, own.data_dir(),
-                                        [this] { return default_token(); });
+  return std::make_unique<ClusterViews>(
+      env_, *parts().backend, own.self().datacenter, own.data_dir(), [this] { return default_token(); },
+      options_.observer);
 }
 
 void LocalStack::register_services(std::vector<model::ServiceSpec> specs, const Call& call, Done done) {

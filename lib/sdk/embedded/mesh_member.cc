@@ -56,7 +56,8 @@ MeshMember::MeshMember(std::shared_ptr<AgentCore> core, const std::string& servi
     : core_(std::move(core)),
       has_own_token_(!call.token.empty()),
       timeout_(call.timeout),
-      state_(std::make_shared<detail::Channel>(core_->executor(), to_published({}))) {
+      state_(std::make_shared<detail::Channel>(core_->executor(), to_published({}))),
+      tracker_(base::StateTracker::watch(core_->observer(), service)) {
   auto instance = std::make_shared<model::ServiceInstance>();
   instance->name = service;
   registration_ = {std::move(instance), call.token, proxycfg::Consumer::kBuiltIn};
@@ -154,6 +155,7 @@ void MeshMember::on_status(const Status& status) {
   const bool refused =
       code == Code::kPermissionDenied || code == Code::kUnauthenticated || code == Code::kInvalidArgument;
   if (joining_ && !status.ok() && (refused || timeout_ <= Duration::zero())) return stop(status);
+  tracker_.note(status);
   if (refused) on_settings_changed();  // the token can also change through the HTTP API
   State next = *state();
   set_live(next, status.ok());

@@ -76,6 +76,7 @@ class MeshMember final : public Attached, private proxycfg::Observer {
   std::vector<PeerSubscriber> peer_subscribers_;
   proxycfg::SnapshotPtr snapshot_;
   Status failure_;
+  base::StateTracker tracker_;
 };
 
 }  // namespace discovery::api

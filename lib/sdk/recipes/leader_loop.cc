@@ -17,6 +17,8 @@ namespace {
 /// For releasing the key, and again for closing the session. The TTL covers what does not arrive.
 constexpr Duration kCleanUpTimeout = std::chrono::seconds(2);
 
+Status leadership_lost() { return {Code::kUnavailable, "leadership was lost"}; }
+
 /// For the options that only the servers can judge.
 Status naming_option(const Status& failure) {
   const base::Reason reason = base::reason_of(failure);
@@ -138,6 +140,7 @@ void LeaderLoop::end() {
       report({port.status().code(), "a successor may start early: " + port.status().message()});
     }
   }
+  report_term_end(api::agent_stopped());
   if (term_) term_->stop.request_stop();
   finish(api::agent_stopped());
 }
@@ -243,6 +246,7 @@ void LeaderLoop::run_term(Held held) {
   core_->parts().env->log().write(
       Level::kInfo, "leader",
       "leading \"" + options_.key + "\" with fence " + std::to_string(term->held.fence()));
+  report_term_start();
   auto port = std::make_shared<env::UniqueFd>();
   held_port_ = port;
   runner_->run(Term(term), [term, port = std::move(port), next = step([this](const Status& status) {
@@ -254,13 +258,28 @@ void LeaderLoop::run_term(Held held) {
   });
 }
 
+void LeaderLoop::report_term_start() {
+  core_->observer()->state_changed({StateChange::Kind::kTermStarted, options_.key});
+  // A loss is reported at once, because the function may take long to return.
+  on_term_lost_.emplace(term_->held.lost(), [this] {
+    (void)core_->post([self = shared_from_this()] { self->report_term_end(leadership_lost()); });
+  });
+}
+
+void LeaderLoop::report_term_end(const Status& cause) {
+  if (!on_term_lost_) return;
+  on_term_lost_.reset();
+  core_->observer()->state_changed({StateChange::Kind::kTermEnded, options_.key, cause});
+}
+
 void LeaderLoop::on_returned(const Status& status) {
   phase_ = Phase::kCleaningUp;
   std::unique_lock lock(mutex_);
   const std::shared_ptr<TermState> term = std::exchange(term_, nullptr);
   lock.unlock();
   if (!status.ok()) report(status);
-  if (!term->held.alive()) report({Code::kUnavailable, "leadership was lost"});
+  if (!term->held.alive()) report(leadership_lost());
+  report_term_end(term->held.alive() ? status : leadership_lost());
   if (now() - elected_at_ > base::kRetryBackoff.max) retries_ = 0;
   // Before the session is closed, so that no lock delay applies.
   timer_->start(kCleanUpTimeout, [this] { on_released({Code::kDeadlineExceeded, "no response"}); });

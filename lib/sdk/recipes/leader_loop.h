@@ -2,6 +2,7 @@
 
 #include <condition_variable>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -48,6 +49,9 @@ class LeaderLoop final : public api::Attached, public std::enable_shared_from_th
   void campaign();
   void withdraw(Result<Held> held);
   void run_term(Held held);
+  void report_term_start();
+  /// Only the first call for a term has an effect.
+  void report_term_end(const Status& cause);
   void on_returned(const Status& status);
   void on_released(const Status& status);
   void give_up(const Status& failure);
@@ -102,6 +106,7 @@ class LeaderLoop final : public api::Attached, public std::enable_shared_from_th
   std::unique_ptr<ProcessBeacon> beacon_;
   std::weak_ptr<env::UniqueFd> held_port_;  // lives until the function has returned
   Duration elected_at_{};
+  std::optional<std::stop_callback<std::function<void()>>> on_term_lost_;  // until the end is reported
 };
 
 }  // namespace discovery::recipes

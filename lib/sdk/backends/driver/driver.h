@@ -19,6 +19,7 @@
 
 #include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/retry.h"
+#include "lib/foundation/base/state_tracker.h"
 #include "lib/foundation/env/env.h"
 #include "lib/model/agent/local_agent.h"
 #include "lib/model/backend.h"
@@ -108,6 +109,8 @@ struct Host {
   std::function<std::shared_ptr<void>()> begin_request;
   /// Logs and counts a record that is skipped.
   std::function<void(const Status&)> report_bad_record;
+  /// Takes ok when the registry responds, and the cause when it cannot be reached.
+  std::function<void(const Status&)> report_connection = [](const Status&) {};
 };
 
 /// The defaults refuse.

@@ -33,7 +33,8 @@ class DriverStack final : public api::ModeStack, public api::DirectBackend {
         options_(std::move(options)),
         metrics_(env.clock(), {}),
         host_{env, options_, [this] { return begin_request(); },
-              [this](const Status& record) { report(record); }} {}
+              [this](const Status& record) { report(record); },
+              [this](const Status& result) { connection_->note(result); }} {}
   ~DriverStack() override { lifetime_.end(); }
   DriverStack(const DriverStack&) = delete;
   DriverStack& operator=(const DriverStack&) = delete;
@@ -41,9 +42,11 @@ class DriverStack final : public api::ModeStack, public api::DirectBackend {
   Status start() override {
     const Result<BackendUrl> url = parse_backend_urls(options_.remote_urls);
     if (!url.ok()) return in_context("AgentOptions::remote_urls", url.status());
-    Result<std::unique_ptr<Driver>> driver = make_driver(host_, *url);
     // Without the parameters, of which a mistyped one may hold a password.
-    if (!driver.ok()) return in_context(base::split(url->redacted(), '?').front(), driver.status());
+    const std::string location(base::split(url->redacted(), '?').front());
+    connection_ = base::StateTracker::connection(options_.observer, location);
+    Result<std::unique_ptr<Driver>> driver = make_driver(host_, *url);
+    if (!driver.ok()) return in_context(location, driver.status());
     driver_ = *std::move(driver);
     if (!driver_->uses_token() && !(options_.token.empty() && options_.token_file.empty()))
       warn_unused("token");
@@ -191,6 +194,7 @@ class DriverStack final : public api::ModeStack, public api::DirectBackend {
   base::Lifetime lifetime_;
   std::size_t requests_ = 0;
   std::list<IdleWaiter> waiters_;
+  std::optional<base::StateTracker> connection_;
   const Host host_;
   std::unique_ptr<Driver> driver_;
   std::unique_ptr<remote::AnswerFiles> files_;

@@ -278,6 +278,7 @@ void Client::on_timer(const PendingPtr& call) {
 void Client::on_timeout(const PendingPtr& call) {
   const bool is_renewal = call->purpose.work == Work::kRenewal;
   if (!call->link) {
+    if (call->failures > 0 && link_ && !link_->is_ready) host_.report_connection(link_->silence());
     if (is_renewal && link_ && !link_->has_spoken && address_count() > 1 &&
         now() - link_->heard_at >= kMinStallTimeout)
       leave(link_, link_->silence());
@@ -326,7 +327,9 @@ void Client::on_failure(const PendingPtr& call, const Failure& failure) {
 /// Each address gets one attempt, and the first a second one, for a connection that had broken unnoticed.
 void Client::retry(const PendingPtr& call, const Status& cause) {
   if (!call->done) return;
-  ++call->failures > address_count() || !base::is_outage(cause) ? finish(call, cause) : enqueue(call);
+  if (++call->failures <= address_count() && base::is_outage(cause)) return enqueue(call);
+  host_.report_connection(cause);
+  finish(call, cause);
 }
 
 void Client::finish(const PendingPtr& call, const Result<std::string_view>& result) {
@@ -505,6 +508,7 @@ http2::Request Client::request_for(std::string_view method, std::string_view mes
 void Client::note_contact(Link& link) {
   link.heard_at = now();
   heard_wall_ = host_.env.clock().wall();
+  host_.report_connection({});
 }
 
 }  // namespace discovery::backends::etcd

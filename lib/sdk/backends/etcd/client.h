@@ -70,6 +70,7 @@ class Client {
   /// The IP address of the current or last member; empty before the first connection.
   const std::string& member_address() const noexcept { return member_address_; }
   env::Env& env() const noexcept { return host_.env; }
+  const std::shared_ptr<Observer>& observer() const noexcept { return host_.options.observer; }
 
  private:
   struct Pending;

@@ -139,6 +139,7 @@ void Publication::leave_traffic(Index modified, const Status& refusal) {
 
 void Publication::end_pass(const Status& result) {
   in_pass_ = false;
+  if (was_published_ && !withdrawn_) tracker_.note(result);  // a pass follows each successful renewal
   if (result.ok()) {
     takes_over_ = false;
     was_published_ = true;
@@ -179,6 +180,7 @@ void Publication::on_renewed(const Status& result) {
     renewal_->start(interval, [this] { renew(); });
     return sync();
   }
+  tracker_.note(result);
   if (renewals_.note_failure(result)) warn(result.message());
   if (result.code() != Code::kNotFound)
     return renewal_->start(std::min(renewals_.next_delay(client_.env().random()), interval / 4),

@@ -62,6 +62,7 @@ class Publication {
   std::uint64_t failed_withdrawals_ = 0;
   base::RetryState passes_;
   base::RetryState renewals_;
+  base::StateTracker tracker_ = base::StateTracker::renewal(client_.observer(), instance_.id);
   std::vector<Callback<Unit>> waiting_;   // for the next pass
   std::vector<Callback<Unit>> included_;  // in this one
   const std::unique_ptr<env::Timer> retry_;

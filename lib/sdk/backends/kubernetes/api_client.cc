@@ -59,8 +59,9 @@ class ApiClient::Exchange final : public Follower {
     timeout_->start(request_.timeout, [this] {
       if (!connection_ && !opening_) return fail({Code::kDeadlineExceeded, "timed out"});
       client_.avoid(address_);
-      fail(base::failure(Code::kDeadlineExceeded, base::Reason::kNoResponse,
-                         "the API server does not respond"));
+      const Status silence = base::failure(Code::kDeadlineExceeded, base::Reason::kNoResponse,
+                                           "the API server does not respond");
+      request_.on_body ? fail(silence) : fail_unreachable(silence);
     });
     if (request_.urgent) {
       start_after({});
@@ -140,10 +141,13 @@ class ApiClient::Exchange final : public Follower {
     }
     if (access.route.proxy) return dial({access.route.host});
     if (!request_.address.empty()) return dial({request_.address});
-    lookup_ = client_.dialer_.find(
-        access.route.host, kConnectTimeout, [this](const Result<health::Dialer::Addresses>& addresses) {
-          addresses.ok() ? dial(*addresses) : fail_soon(with_code(Code::kUnavailable, addresses.status()));
-        });
+    lookup_ = client_.dialer_.find(access.route.host, kConnectTimeout,
+                                   [this](const Result<health::Dialer::Addresses>& addresses) {
+                                     if (addresses.ok()) return dial(*addresses);
+                                     const Status cause = with_code(Code::kUnavailable, addresses.status());
+                                     client_.host_.report_connection(cause);
+                                     fail_soon(cause);
+                                   });
   }
 
   void dial(const health::Dialer::Addresses& addresses) {
@@ -164,7 +168,7 @@ class ApiClient::Exchange final : public Follower {
     client_.avoid(address_);
     if ((base::is_tls_failure(cause) && renew_certificates(cause)) || ++failed_dials_ < addresses)
       return start_after({});
-    fail(with_code(Code::kUnavailable, cause));
+    fail_unreachable(with_code(Code::kUnavailable, cause));
   }
 
   /// Returns whether there are other ones to try.
@@ -178,6 +182,7 @@ class ApiClient::Exchange final : public Follower {
   void note_contact() {
     heard_at_ = now();
     client_.heard_wall_ = client_.env().clock().wall();
+    client_.host_.report_connection({});
   }
 
   /// The connection does not report the head of a response, and a quiet watch sends nothing else.
@@ -222,10 +227,11 @@ class ApiClient::Exchange final : public Follower {
     // With TLS 1.3, a refused certificate ends the connection after the handshake, not always with an alert.
     const bool may_help =
         reused_ ? !std::exchange(reconnected_, true) : access_.tls && renew_certificates(cause);
-    may_help ? start_after({}) : fail(cause);
+    may_help ? start_after({}) : fail_unreachable(cause);
   }
 
   void on_error_response(const http1::ClientResponse& response) {
+    client_.host_.report_connection({});
     const int status = response.status;
     in_doubt_ = in_doubt_ && status >= 500;
     if (status >= 500) client_.avoid(address_);
@@ -264,6 +270,11 @@ class ApiClient::Exchange final : public Follower {
       client_.avoid(address_);
       fail({Code::kUnavailable, "the API server is not ready: " + cause.message()});
     });
+  }
+
+  void fail_unreachable(const Status& cause) {
+    client_.host_.report_connection(cause);
+    fail(cause);
   }
 
   void fail(const Status& cause) {

@@ -59,6 +59,7 @@ class ApiClient {
 
   WallTime last_contact() const noexcept { return heard_wall_; }
   env::Env& env() const noexcept { return host_.env; }
+  const std::shared_ptr<Observer>& observer() const noexcept { return host_.options.observer; }
 
  private:
   class Exchange;

@@ -281,6 +281,7 @@ class LeaseLocks::LeaseClaim final : public api::Claim {
                                      if (ended_) return;
                                      if (now() >= deadline_) return expire();
                                      last_failure_ = body.status();
+                                     tracker_.note(last_failure_);
                                      if (body.ok()) return extend(begun);
                                      if (is_term_over(last_failure_)) lease_.verify();
                                      if (retry_.note_failure(last_failure_))
@@ -322,6 +323,7 @@ class LeaseLocks::LeaseClaim final : public api::Claim {
   Duration deadline_{};
   Status last_failure_;
   base::RetryState retry_;
+  base::StateTracker tracker_ = base::StateTracker::renewal(locks_.client_.observer(), spec_.session);
   int conflicts_ = 0;
   bool is_first_try_ = false;  // of this agent for the Lease
   bool waiting_ = false;
