@@ -19,6 +19,9 @@ if(PROJECT_IS_TOP_LEVEL)
     ALL_COMPONENTS)
 endif()
 
+if(DISCOVERY_HAS_FULL_LIBRARY)
+  install(TARGETS discovery-testing EXPORT discoveryTargets)
+endif()
 foreach(library ${libraries})
   install(
     TARGETS ${library}

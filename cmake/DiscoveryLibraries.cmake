@@ -57,12 +57,25 @@ if(NOT DISCOVERY_HAS_FULL_LIBRARY)
   target_include_directories(discovery PUBLIC "${PROJECT_SOURCE_DIR}/include")
   target_compile_features(discovery PUBLIC cxx_std_20)
   add_library(discovery::discovery ALIAS discovery)
+  add_library(discovery::testing ALIAS discovery)
   return()
 endif()
 
 discovery_module_objects(library_objects ${common_modules} ${optional_backends} embedded)
 discovery_library(discovery discovery OBJECTS ${library_objects} DEPENDENCIES ${DISCOVERY_EXPORTED_DEPENDENCIES})
 target_compile_features(discovery PUBLIC cxx_std_20)
+
+# For tests of code that links discovery::client. Link options precede all objects and libraries, so the full library
+# supplies every symbol in any link order. LINK_ONLY exempts it from the check that refuses both libraries.
+add_library(discovery-testing INTERFACE)
+add_library(discovery::testing ALIAS discovery-testing)
+set_target_properties(discovery-testing PROPERTIES EXPORT_NAME testing)
+target_link_options(discovery-testing INTERFACE
+                    "LINKER:--push-state,--whole-archive,--no-as-needed,$<TARGET_FILE:discovery::discovery>,--pop-state")
+target_link_libraries(discovery-testing INTERFACE $<LINK_ONLY:discovery::discovery>)
+target_include_directories(discovery-testing INTERFACE $<TARGET_PROPERTY:discovery,INTERFACE_INCLUDE_DIRECTORIES>)
+target_compile_definitions(discovery-testing INTERFACE $<TARGET_PROPERTY:discovery,INTERFACE_COMPILE_DEFINITIONS>)
+target_compile_features(discovery-testing INTERFACE cxx_std_20)
 
 # What programs of this repository link. The installed library hides or renames private symbols that they use.
 add_library(discovery_archive STATIC EXCLUDE_FROM_ALL ${library_objects})

@@ -102,7 +102,8 @@ discovery_module(frontend/proxy BACKEND DEPENDS balance base codec dial env hcl 
 discovery_module(node BACKEND DEPENDS audit auth base ca client cloud codec config diagnosis dial dns env gossip grpc hcl health http http1 http2
                  local logfile metrics model nettle peering probes proxycfg raft rpc rules server stack tls)
 
-# A separate object, so that only hosts that use the simulator link it.
-set_source_files_properties(sdk/embedded/simulation.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+# Separate objects, so that only hosts that use the simulator link them.
+set_source_files_properties(sdk/embedded/fixture.cc sdk/embedded/sim_scheduler.cc sdk/embedded/simulation.cc
+                            PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 discovery_module(sdk/embedded BACKEND DEPENDS api audit base cloud config dial env filter health local metrics model node probes proxy proxycfg
                  raft remote rpc sim stack tls)

@@ -60,7 +60,7 @@ class DISCOVERY_EXPORT Term {
   std::stop_token stop() const noexcept;
   /// Completes on the executor once a stop is requested.
   Async<Unit> stopped() const;
-  /// Sleeps in real time, at most until a stop is requested. Returns alive().
+  /// Sleeps, at most until a stop is requested; in the simulator, in virtual time. Returns alive().
   bool sleep_for(Duration span) const;
 
  private:
@@ -77,8 +77,9 @@ class [[nodiscard]] DISCOVERY_EXPORT Leadership {
  public:
   Leadership(Leadership&&) noexcept;
   Leadership& operator=(Leadership&& other) noexcept;
-  /// Requests a stop, and waits for the function and then up to 4 s for the handover. In a callback, in the
-  /// function itself and in the simulator it does not wait; the handover then continues in the background.
+  /// Requests a stop, and waits for the function and then up to 4 s for the handover. In a callback and in
+  /// the function itself it does not wait; the handover then continues in the background. In the simulator
+  /// it waits only for the function of lead(), in virtual time.
   /// Elsewhere on the executor's thread it waits for the function for at most `ttl`.
   /// Neither the function nor `on_error` is called again afterwards.
   ~Leadership();
@@ -104,11 +105,13 @@ class [[nodiscard]] DISCOVERY_EXPORT Leadership {
 /// process campaigns again after a pause. Calls never overlap. The thread has the signal mask of the caller.
 ///
 /// Fails with kInvalidArgument, which names the option. kFailedPrecondition: `fast_failover` outside of
-/// remote mode, or the agent is simulated; use lead_async() there.
+/// remote mode.
+///
+/// In the simulator, `work` may block only in Term::sleep_for() and in get() of the agent's operations.
 DISCOVERY_EXPORT Result<Leadership> lead(const Agent& agent, LeaderOptions options,
                                          std::function<void(const Term&)> work);
 
-/// The same for event loops and the simulator. `work` runs on the executor and must not block. The key is
+/// The same for event loops. `work` runs on the executor and must not block. The key is
 /// held until the operation that it returns has completed, such as Term::stopped().
 DISCOVERY_EXPORT Result<Leadership> lead_async(const Agent& agent, LeaderOptions options,
                                                std::function<Async<Unit>(const Term&)> work);

@@ -46,6 +46,7 @@ struct Disk {
 ///
 /// Threads: use it and everything in it from one thread. Never blocks. Events and agents' callbacks run only
 /// inside the calls that advance time, so Async::get() fails with kFailedPrecondition: use wait().
+/// The function of lead() takes turns with those calls, and may use get().
 class DISCOVERY_EXPORT Simulation {
  public:
   explicit Simulation(std::uint64_t seed = 1);
@@ -109,6 +110,10 @@ class DISCOVERY_EXPORT Simulation {
   void set_wall_skew(const std::string& machine, Duration skew);
   /// The last lines of a machine's log, as "LEVEL unit: message".
   std::vector<std::string> log(const std::string& machine) const;
+
+ protected:
+  /// From now on, get() on an agent's operation advances time, unless a callback calls it.
+  void allow_blocking();
 
  private:
   class Impl;

@@ -22,6 +22,13 @@ class LoopExecutor final : public Executor {
     const auto core = core_.lock();
     return core && core->on_loop();
   }
+  Status may_wait() override {
+    const auto core = core_.lock();
+    const auto simulator = core ? core->simulator() : nullptr;
+    if (!simulator || !simulator->allows_blocking()) return Executor::may_wait();
+    Simulator::awaiting() = simulator.get();
+    return {};
+  }
 
  private:
   const std::weak_ptr<AgentCore> core_;

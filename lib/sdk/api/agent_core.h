@@ -31,6 +31,7 @@
 #include "lib/sdk/api/function_checks.h"
 #include "lib/sdk/api/host_callback.h"
 #include "lib/sdk/api/service_owners.h"
+#include "lib/sdk/api/simulator.h"
 #include "lib/sdk/api/views.h"
 
 namespace discovery::api {
@@ -270,6 +271,9 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   DirectBackend* direct() const noexcept { return direct_; }
   /// Receives state changes without blocking; null unless this belongs to an Agent. Threads: any.
   const std::shared_ptr<Observer>& observer() const noexcept { return observer_; }
+  /// Null outside of a testing::Simulation, which sets it before there are handles. Threads: any.
+  std::shared_ptr<Simulator> simulator() const noexcept { return simulator_.lock(); }
+  void set_simulator(std::weak_ptr<Simulator> simulator) noexcept { simulator_ = std::move(simulator); }
   /// Where callbacks run. Threads: any.
   const std::shared_ptr<Executor>& executor() const noexcept { return executor_; }
 
@@ -296,6 +300,7 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
     std::stop_source stop;
     auto begin = [core = shared_from_this(), call, kind, stop,
                   work = std::move(work)](typename Async<T>::Callback done) mutable {
+      const SimulatedWait wait(done);
       if (call.stop.stop_requested() || stop.stop_requested())
         return done(Status(Code::kCancelled, "the call was cancelled"));
       core->begin<T>(call, kind, std::move(stop), std::move(work),
@@ -338,6 +343,7 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   const std::shared_ptr<Executor> host_;
   std::shared_ptr<Executor> executor_;
   std::shared_ptr<Observer> observer_;
+  std::weak_ptr<Simulator> simulator_;
   bool defers_completions_ = false;
   mutable bool in_callback_ = false;
   bool in_process_ = true;                                // as attach() has said, before there were handles

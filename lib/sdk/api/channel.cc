@@ -14,6 +14,7 @@
 #include "lib/foundation/base/fork_mark.h"
 #include "lib/foundation/base/intrusive_list.h"
 #include "lib/sdk/api/host_callback.h"
+#include "lib/sdk/api/simulator.h"
 
 namespace discovery::inline v0::detail {
 
@@ -332,6 +333,7 @@ void Channel::cancel_stopped() {
 }
 
 void Channel::first(Next done, const std::stop_token& stop) {
+  const api::SimulatedWait wait(done);
   if (impl_->process.inherited()) return done(parents());
   done = until_stopped(std::move(done), stop);
   std::unique_lock lock(impl_->mutex);
@@ -354,6 +356,7 @@ void Channel::first(Next done, const std::stop_token& stop) {
 }
 
 void Channel::next(Next done, const std::stop_token& stop) {
+  const api::SimulatedWait wait(done);
   if (impl_->process.inherited()) return done(parents());
   done = until_stopped(std::move(done), stop);
   std::unique_lock lock(impl_->mutex);

@@ -8,6 +8,7 @@
 #include "lib/foundation/sim/sim_env.h"
 #include "lib/sdk/api/running_agent.h"
 #include "lib/sdk/embedded/raft_stack.h"
+#include "lib/sdk/embedded/sim_scheduler.h"
 
 namespace discovery::testing::inline v0 {
 namespace {
@@ -75,12 +76,15 @@ class Simulation::Impl {
   }
 
   env::Simulation world;
+  const std::shared_ptr<api::SimScheduler> scheduler = std::make_shared<api::SimScheduler>(world);
   std::map<std::string, env::SimEnv*> machines;
   std::map<std::string, env::DelayedTasks> delayed;  // by machine
 };
 
 Simulation::Simulation(std::uint64_t seed) : impl_(std::make_unique<Impl>(seed)) {}
-Simulation::~Simulation() = default;
+Simulation::~Simulation() { impl_->scheduler->finish(); }
+
+void Simulation::allow_blocking() { impl_->scheduler->allow_blocking_test(); }
 
 Result<std::unique_ptr<Agent>> Simulation::start(AgentOptions options, const std::string& machine) {
   env::SimEnv& env = impl_->machine(machine);
@@ -89,6 +93,7 @@ Result<std::unique_ptr<Agent>> Simulation::start(AgentOptions options, const std
   if (joins && options.advertise == AgentOptions().advertise) options.advertise = env.address();
   auto running = api::RunningAgent::start_on(env, options, nullptr);
   if (!running.ok()) return running.status();
+  (*running)->core()->set_simulator(impl_->scheduler);
   return std::unique_ptr<Agent>(new Agent(*std::move(running)));
 }
 
@@ -105,9 +110,11 @@ Result<std::unique_ptr<RaftNode>> Simulation::start(const RaftOptions& options,
 }
 
 Duration Simulation::now() const noexcept { return impl_->world.now(); }
-void Simulation::run_for(Duration span) { impl_->world.run_for(span); }
+void Simulation::run_for(Duration span) {
+  run_until([] { return false; }, span);
+}
 bool Simulation::run_until(const std::function<bool()>& reached, Duration limit) {
-  return impl_->world.run_until(reached, limit);
+  return impl_->scheduler->run_until(reached, limit);
 }
 std::uint64_t Simulation::trace() const noexcept { return impl_->world.trace(); }
 

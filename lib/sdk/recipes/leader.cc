@@ -5,7 +5,6 @@
 
 #include <discovery/leader.h>
 
-#include "lib/foundation/env/asio_env.h"
 #include "lib/sdk/api/handle_access.h"
 #include "lib/sdk/recipes/leader_loop.h"
 
@@ -57,10 +56,10 @@ Async<Unit> Leadership::finished() const { return loop_->finished(); }
 Result<Leadership> lead(const Agent& agent, LeaderOptions options, std::function<void(const Term&)> work) {
   auto core = api::HandleAccess::core(agent.kv());
   if (Status status = complete_leader_options(*core, options, work != nullptr); !status.ok()) return status;
-  if (dynamic_cast<const env::AsioEnv*>(core->parts().env) == nullptr)
-    return Status(Code::kFailedPrecondition, "lead() needs a thread; use lead_async() in the simulator");
-  return recipes::LeaderLoop::start(std::move(core), std::move(options),
-                                    recipes::make_thread_runner(std::move(work)));
+  auto runner = core->simulator()
+                    ? recipes::make_simulated_runner(core->simulator(), *core->parts().env, std::move(work))
+                    : recipes::make_thread_runner(std::move(work));
+  return recipes::LeaderLoop::start(std::move(core), std::move(options), std::move(runner));
 }
 
 Result<Leadership> lead_async(const Agent& agent, LeaderOptions options,

@@ -110,7 +110,7 @@ void LeaderLoop::close() {
     closed_ = true;
   }
   const bool on_executor = core_->executor()->running_in_this_thread();
-  if (core_->on_loop() || runner_->is_own_thread() ||
+  if (core_->on_loop() || core_->simulator() || runner_->is_own_thread() ||
       (on_executor && (api::HostCallback::is_running() || !core_->has_own_thread())))
     return void(runner_->close(Duration::zero()));
   // The function may be waiting for the executor.
@@ -238,6 +238,7 @@ void LeaderLoop::run_term(Held held) {
   errors_.note_success();
   elected_at_ = now();
   const auto term = std::make_shared<TermState>(std::move(held), session_->id(), core_->executor());
+  term->simulator = core_->simulator();
   {
     const std::lock_guard lock(mutex_);
     term_ = term;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "lib/sdk/api/host_callback.h"
+#include "lib/sdk/api/simulator.h"
 
 namespace discovery::recipes {
 namespace {
@@ -40,6 +41,7 @@ Async<Unit> wait_for_signal(std::stop_token signal, const std::shared_ptr<Execut
   const std::stop_source cancel;
   auto start = [signal = std::move(signal), executor, result = std::move(result),
                 cancel](Async<Unit>::Callback done) {
+    const api::SimulatedWait wait(done);
     const auto waiter = std::make_shared<SignalWaiter>();
     waiter->self = waiter;
     waiter->executor = executor;

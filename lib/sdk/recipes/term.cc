@@ -24,6 +24,10 @@ Async<Unit> Term::stopped() const {
 
 bool Term::sleep_for(Duration span) const {
   constexpr Duration kLongest = std::chrono::hours(24 * 365 * 100);  // the deadline must not overflow
+  if (const auto simulator = state_->simulator.lock()) {
+    simulator->wait([this] { return state_->stop.stop_requested(); }, span);
+    return alive();
+  }
   std::mutex mutex;
   std::unique_lock lock(mutex);
   std::condition_variable_any().wait_for(lock, stop(), std::min(span, kLongest), [] { return false; });

@@ -7,6 +7,8 @@
 
 #include <discovery/lock.h>
 
+#include "lib/sdk/api/simulator.h"
+
 namespace discovery::recipes {
 
 /// What is behind a Term. Threads: safe; only the leader loop releases `held`.
@@ -24,6 +26,7 @@ struct TermState {
   Held held;
   const std::string session;
   const std::shared_ptr<Executor> executor;
+  std::weak_ptr<api::Simulator> simulator;
   std::stop_source stop;
   const std::stop_callback<Stop> on_lost{held.lost(), Stop{stop}};
 };

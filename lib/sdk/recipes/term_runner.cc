@@ -16,6 +16,19 @@ namespace {
 
 constexpr const char* kLeaderFunction = "the leader's function";
 
+Status run_work(const std::function<void(const Term&)>& work, const Term& term) {
+  try {
+    if (term.alive()) work(term);
+    return {};
+  } catch (...) {
+    return base::thrown_by(kLeaderFunction);
+  }
+}
+
+Status no_thread(const std::system_error& error) {
+  return {Code::kResourceExhausted, std::string("cannot start the leader's thread: ") + error.what()};
+}
+
 class ThreadRunner final : public TermRunner, public std::enable_shared_from_this<ThreadRunner> {
  public:
   explicit ThreadRunner(std::function<void(const Term&)> work) : work_(std::move(work)) {
@@ -29,8 +42,7 @@ class ThreadRunner final : public TermRunner, public std::enable_shared_from_thi
       try {
         if (!closed_) return spawn(std::move(term), returned);
       } catch (const std::system_error& error) {
-        refusal = {Code::kResourceExhausted,
-                   std::string("cannot start the leader's thread: ") + error.what()};
+        refusal = no_thread(error);
       }
     }
     returned(std::move(refusal));
@@ -61,12 +73,7 @@ class ThreadRunner final : public TermRunner, public std::enable_shared_from_thi
       lock.unlock();
       if (previous.joinable()) previous.join();
       pthread_sigmask(SIG_SETMASK, &self->signal_mask_, nullptr);  // child processes inherit it
-      Status status;
-      try {
-        if (term.alive()) self->work_(term);
-      } catch (...) {
-        status = base::thrown_by(kLeaderFunction);
-      }
+      Status status = run_work(self->work_, term);
       lock.lock();
       self->running_ = false;
       lock.unlock();
@@ -85,6 +92,42 @@ class ThreadRunner final : public TermRunner, public std::enable_shared_from_thi
   std::thread thread_;
   std::thread previous_;
   bool closed_ = false;
+};
+
+class SimulatedRunner final : public TermRunner, public std::enable_shared_from_this<SimulatedRunner> {
+ public:
+  SimulatedRunner(std::weak_ptr<api::Simulator> simulator, env::Env& machine,
+                  std::function<void(const Term&)> work)
+      : simulator_(std::move(simulator)), machine_(machine), work_(std::move(work)) {}
+
+  void run(Term term, Returned returned) override {
+    try {
+      simulator_.lock()->start_thread(machine_,
+                                      [self = shared_from_this(), term = std::move(term), returned] {
+                                        self->thread_ = std::this_thread::get_id();
+                                        Status status = run_work(self->work_, term);
+                                        self->thread_.reset();
+                                        returned(std::move(status));
+                                      });
+    } catch (const std::system_error& error) {
+      returned(no_thread(error));
+    }
+  }
+
+  /// Later terms are skipped because they are stopped from the start.
+  bool close(Duration /*patience*/) override {
+    if (const auto simulator = simulator_.lock(); simulator && !is_own_thread())
+      simulator->wait([this] { return !thread_; }, Duration::max());
+    return !thread_;
+  }
+
+  bool is_own_thread() override { return thread_ == std::this_thread::get_id(); }
+
+ private:
+  const std::weak_ptr<api::Simulator> simulator_;
+  env::Env& machine_;
+  const std::function<void(const Term&)> work_;
+  std::optional<std::thread::id> thread_;  ///< while the function runs
 };
 
 class ExecutorRunner final : public TermRunner, public std::enable_shared_from_this<ExecutorRunner> {
@@ -165,6 +208,11 @@ class ExecutorRunner final : public TermRunner, public std::enable_shared_from_t
 
 std::shared_ptr<TermRunner> make_thread_runner(std::function<void(const Term&)> work) {
   return std::make_shared<ThreadRunner>(std::move(work));
+}
+
+std::shared_ptr<TermRunner> make_simulated_runner(std::weak_ptr<api::Simulator> simulator, env::Env& machine,
+                                                  std::function<void(const Term&)> work) {
+  return std::make_shared<SimulatedRunner>(std::move(simulator), machine, std::move(work));
 }
 
 std::shared_ptr<TermRunner> make_executor_runner(std::shared_ptr<Executor> executor,

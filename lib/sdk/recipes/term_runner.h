@@ -5,6 +5,8 @@
 
 #include <discovery/leader.h>
 
+#include "lib/sdk/api/simulator.h"
+
 namespace discovery::recipes {
 
 /// Runs the user's function, one term at a time. Threads: safe.
@@ -26,6 +28,9 @@ class TermRunner {
 /// run for days.
 std::shared_ptr<TermRunner> make_thread_runner(std::function<void(const Term&)> work);
 
+/// The same on threads of a simulated machine. close() waits in virtual time wherever that is possible.
+std::shared_ptr<TermRunner> make_simulated_runner(std::weak_ptr<api::Simulator> simulator, env::Env& machine,
+                                                  std::function<void(const Term&)> work);
 std::shared_ptr<TermRunner> make_executor_runner(std::shared_ptr<Executor> executor,
                                                  std::function<Async<Unit>(const Term&)> work);
 

@@ -47,8 +47,7 @@ TEST_CASE("invalid leader options are refused by name") {
   check_error(refusal({.key = "k", .lock_delay = 61s}), Code::kInvalidArgument, "LeaderOptions::lock_delay");
   check_error(refusal({.key = "k", .fast_failover = true}), Code::kFailedPrecondition, "fast_failover");
   check_error(lead_async(*agent, {.key = "k"}, nullptr).status(), Code::kInvalidArgument, "function");
-  check_error(lead(*agent, {.key = "k"}, [](const Term&) {}).status(), Code::kFailedPrecondition,
-              "lead_async");
+  check_error(lead(*agent, {.key = "k"}, nullptr).status(), Code::kInvalidArgument, "function");
 }
 
 TEST_CASE("a permanent error ends the leader loop and is reported once") {
