@@ -24,9 +24,9 @@ discovery_module(agent/health DEPENDS base dial env http1 model tls)
 discovery_module(agent/remote BACKEND DEPENDS base codec dial env http1 model tls)
 
 discovery_module(sdk/api BACKEND DEPENDS balance base dial env health http1 metrics model remote stack tls)
-discovery_module(sdk/recipes BACKEND DEPENDS api balance base env http1 model remote)
+discovery_module(sdk/recipes BACKEND DEPENDS api balance base codec env http1 model remote)
 discovery_module(sdk/resolver DEPENDS balance base env)
-discovery_module(sdk/c_api DEPENDS api balance base resolver)
+discovery_module(sdk/c_api DEPENDS api balance base metrics recipes resolver)
 
 discovery_module(frontend/dns NAME dns_wire FILES domain_name wire DEPENDS base)
 discovery_module(sdk/backends/driver BACKEND DEPENDS api base codec env metrics model remote)

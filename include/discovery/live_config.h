@@ -72,6 +72,9 @@ DISCOVERY_EXPORT AnyWatch watch_parsed_prefix(const KVStore& kv, const std::stri
 /// there is no valid value, first() get kInvalidArgument with the cause. An absent key gives kNotFound in the
 /// same way. The watch continues.
 ///
+/// With AgentOptions::data_dir, a program that restarts during an outage gets the last valid value, as not
+/// live, unless the key was deleted or access was denied since.
+///
 /// `parse` runs on a worker thread, one call at a time, and only for changed content. It may block, but must
 /// not wait for the agent. That delays only this watch, until all of the agent's 64 threads for such work are
 /// blocked. Destroying the watch or the agent waits for it.

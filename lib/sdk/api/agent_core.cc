@@ -3,6 +3,7 @@
 #include <exception>
 #include <string>
 
+#include "lib/agent/remote/answer_files.h"
 #include "lib/sdk/api/direct_backend.h"
 #include "lib/sdk/api/mode_stack.h"
 
@@ -103,6 +104,13 @@ Views* AgentCore::cluster_views() {
   return cluster_views_.get();
 }
 
+remote::AnswerFiles* AgentCore::saved_configs() {
+  if (saved_configs_) return saved_configs_.get();
+  if (const std::string views = ModeStack::of(parts_).views_directory(); !views.empty())
+    saved_configs_ = std::make_unique<remote::AnswerFiles>(*parts_.env, views + "/configs", remote::Limits());
+  return saved_configs_.get();
+}
+
 /// A task's turn may come after the stop's, because the loop does not order posts of different threads.
 void AgentCore::run_queued() {
   if (std::exchange(defers_completions_, false)) {
@@ -132,6 +140,7 @@ void AgentCore::detach() {
   }
   delayed_.reset();  // a task may be the last owner of an attached object
   cluster_views_.reset();
+  saved_configs_.reset();
   std::deque<Task> dropped;  // not under the lock: who waits is told, and may ask again
   {
     const std::lock_guard lock(mutex_);

@@ -34,6 +34,10 @@
 #include "lib/sdk/api/simulator.h"
 #include "lib/sdk/api/views.h"
 
+namespace discovery::remote {
+class AnswerFiles;
+}  // namespace discovery::remote
+
 namespace discovery::api {
 
 /// How a call that was given up ends.
@@ -282,6 +286,8 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   FunctionChecks& function_checks();
   /// Null unless the agent is a client or a server of a cluster. Threads: the loop's.
   Views* cluster_views();
+  /// The last valid configurations; null if views are not saved. Threads: the loop's.
+  remote::AnswerFiles* saved_configs();
   void add(Attached& attached) { attached_.insert(&attached); }
   void remove(Attached& attached) { attached_.erase(&attached); }
   void announce_settings() {
@@ -355,8 +361,9 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   std::deque<Task> tasks_;                                ///< the loop has a turn for each
   mutable std::deque<UniqueFunction<void()>> callbacks_;  ///< likewise
   Parts parts_;
-  std::unique_ptr<FunctionChecks> function_checks_;  // made when there is one
-  std::unique_ptr<Views> cluster_views_;             // likewise
+  std::unique_ptr<FunctionChecks> function_checks_;     // made when there is one
+  std::unique_ptr<Views> cluster_views_;                // likewise
+  std::unique_ptr<remote::AnswerFiles> saved_configs_;  // likewise
   std::set<Attached*> attached_;
   base::RetryState watch_errors_;
   std::optional<env::DelayedTasks> delayed_;

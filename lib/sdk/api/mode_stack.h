@@ -44,6 +44,8 @@ class ModeStack : public node::Stack {
   virtual void request(http1::ClientRequest request, const Call& call, Responded done) = 0;
   /// The token of calls that have none.
   virtual std::string default_token() const = 0;
+  /// Where views are saved; empty: they are not.
+  virtual std::string views_directory() { return options().data_dir; }
   /// Null if the backend itself reports stale views.
   virtual std::unique_ptr<Views> make_views() = 0;
 

@@ -119,7 +119,7 @@ struct ClusterViews::PendingQuery {
 };
 
 ClusterViews::ClusterViews(env::Env& env, model::Backend& backend, std::string datacenter,
-                           const std::string& data_dir, std::function<std::string()> default_token,
+                           const std::string& directory, std::function<std::string()> default_token,
                            std::shared_ptr<Observer> observer)
     : env_(env),
       backend_(backend),
@@ -127,7 +127,7 @@ ClusterViews::ClusterViews(env::Env& env, model::Backend& backend, std::string d
       default_token_(std::move(default_token)),
       connection_(base::StateTracker::connection(std::move(observer), datacenter_)),
       timer_(env.make_timer()) {
-  if (!data_dir.empty()) saved_.emplace(env, data_dir + "/views");
+  if (!directory.empty()) saved_.emplace(env, directory);
 }
 
 std::unique_ptr<model::WatchHandle> ClusterViews::watch(model::Query query, model::Read read,

@@ -32,9 +32,9 @@ class ClusterViews final : public Views {
   /// How long the servers have to respond before a saved view is used.
   static constexpr Duration kGrace = std::chrono::seconds(1);
 
-  /// `env` and `backend` must outlive it. With an empty `data_dir` nothing is saved. `default_token` returns
+  /// `env` and `backend` must outlive it. With an empty `directory` nothing is saved. `default_token` returns
   /// the token that `backend` gives calls without one.
-  ClusterViews(env::Env& env, model::Backend& backend, std::string datacenter, const std::string& data_dir,
+  ClusterViews(env::Env& env, model::Backend& backend, std::string datacenter, const std::string& directory,
                std::function<std::string()> default_token, std::shared_ptr<Observer> observer);
 
   std::unique_ptr<model::WatchHandle> watch(model::Query query, model::Read read, model::Sink& sink) override;

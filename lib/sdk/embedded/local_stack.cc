@@ -166,11 +166,16 @@ LocalStack::Done LocalStack::audited(model::Activity activity, const Call& call,
   };
 }
 
+std::string LocalStack::views_directory() {
+  const agent::NodeAgent& own = node_agent();
+  return own.in_cluster() && !own.data_dir().empty() ? own.data_dir() + "/views" : "";
+}
+
 std::unique_ptr<Views> LocalStack::make_views() {
   const agent::NodeAgent& own = node_agent();
   if (!own.in_cluster()) return nullptr;
   return std::make_unique<ClusterViews>(
-      env_, *parts().backend, own.self().datacenter, own.data_dir(), [this] { return default_token(); },
+      env_, *parts().backend, own.self().datacenter, views_directory(), [this] { return default_token(); },
       options_.observer);
 }
 

@@ -35,6 +35,7 @@ class LocalStack final : public ModeStack {
   void leave(UniqueFunction<void()> done) override;
   void request(http1::ClientRequest request, const Call& call, Responded done) override;
   std::string default_token() const override { return program_token(agent_->config().acl.tokens); }
+  std::string views_directory() override;
   std::unique_ptr<Views> make_views() override;
   void register_services(std::vector<model::ServiceSpec> specs, const Call& call, Done done) override;
   void deregister_service(const std::string& id, const Call& call, Done done) override;

@@ -12,6 +12,12 @@ constexpr Duration kDeriveRetry = std::chrono::milliseconds(100);
 constexpr std::uint64_t kWaitsForNode = 20;
 constexpr Duration kNodeInterval = std::chrono::seconds(1);
 
+/// A configuration that was deleted or may no longer be read must not return during an outage.
+bool withdraws_config(const Status& failure) {
+  const Code code = failure.code();
+  return code == Code::kNotFound || code == Code::kPermissionDenied || code == Code::kUnauthenticated;
+}
+
 std::shared_ptr<detail::Channel> make_channel(const api::AgentCore& core, const detail::ValueType& type) {
   return std::make_shared<detail::Channel>(core.executor(), type.make_view({.live = false}, type.initial));
 }
@@ -23,6 +29,9 @@ DerivedWatch::DerivedWatch(std::shared_ptr<api::AgentCore> core, Rule rule)
       type_(std::move(rule.type)),
       needs_node_(rule.needs_node),
       must_be_whole_(std::move(rule.must_be_whole)),
+      config_(std::move(rule.config)),
+      tracker_(
+          base::StateTracker::watch(config_ ? core_->observer() : nullptr, config_ ? config_->keys.key : "")),
       channel_(make_channel(*core_, type_)),
       derive_(std::move(rule.derive)) {}
 
@@ -83,6 +92,11 @@ void DerivedWatch::end() {
 }
 
 void DerivedWatch::take(Result<View<void>> input) {
+  if (input.ok()) {
+    if (!input->meta.live && input->value == stale_input_) return;  // it was offered ahead of its error
+    stale_input_ = input->meta.live ? nullptr : input->value;
+    after_restore_.reset();
+  }
   input_error_ = input.status();
   if (input.ok()) input_ = *std::move(input);
   advance();
@@ -94,6 +108,7 @@ void DerivedWatch::advance() {
     core_->remove(*this);
     return workers_.reset();
   }
+  if (!input_) input_ = std::exchange(after_restore_, std::nullopt);
   if (input_ && input_->meta.filtered_by_acls && !must_be_whole_.empty()) {
     show(input_->meta, Status(Code::kPermissionDenied, "the token may not read all of " + must_be_whole_));
     input_.reset();
@@ -101,6 +116,7 @@ void DerivedWatch::advance() {
   }
   if (!input_) {
     if (input_error_.ok()) return;
+    if (config_ && withdraws_config(input_error_)) config_->remove(*core_);
     failing_ = true;
     return channel_->fail(std::exchange(input_error_, {}));
   }
@@ -126,9 +142,10 @@ void DerivedWatch::advance() {
           *derived = base::thrown_by("computing a view");
         }
       },
-      [self, derived, meta = input_->meta] {
+      [self, derived, input = *input_] {
         self->busy_ = false;
-        if (!self->stopped_ && derived->status().code() != Code::kCancelled) self->show(meta, *derived);
+        if (!self->stopped_ && derived->status().code() != Code::kCancelled)
+          self->on_derived(input, *derived);
         self->advance();
       });
   if (!started.ok()) {
@@ -137,6 +154,25 @@ void DerivedWatch::advance() {
   }
   busy_ = true;
   last_input_ = std::exchange(input_, std::nullopt);
+}
+
+void DerivedWatch::on_derived(const View<void>& input, const Result<detail::AnyValue>& derived) {
+  if (config_ && derived.ok() && (failing_ || *derived != shown_.value)) config_->save(*core_, input);
+  // Only in place of a saved view, so that its rules for revoked and expired tokens apply.
+  if (config_ && !shown_.value && !input.meta.live && derived.status().code() == Code::kInvalidArgument &&
+      !std::exchange(tried_restore_, true))
+    return restore(input);
+  show(input.meta, derived);
+}
+
+void DerivedWatch::restore(const View<void>& invalid) {
+  busy_ = true;
+  config_->load(*core_, [self = shared_from_this(), invalid](std::optional<View<void>> saved) {
+    self->busy_ = false;
+    self->after_restore_ = self->input_.value_or(invalid);
+    self->input_ = std::move(saved);
+    self->advance();
+  });
 }
 
 void DerivedWatch::follow_node() {
@@ -159,6 +195,8 @@ void DerivedWatch::advance_later() {
 }
 
 void DerivedWatch::show(const Meta& meta, const Result<detail::AnyValue>& derived) {
+  tracker_.note(derived.status());
+  if (config_ && withdraws_config(derived.status())) config_->remove(*core_);
   const bool was_failing = std::exchange(failing_, !derived.ok());
   if (derived.ok()) {
     const bool changed = *derived != shown_.value || meta.live != shown_.meta.live || was_failing;

@@ -12,6 +12,7 @@
 #include <discovery/watch.h>
 
 #include "lib/sdk/api/agent_core.h"
+#include "lib/sdk/recipes/saved_config.h"
 
 namespace discovery::recipes {
 
@@ -27,6 +28,8 @@ class DerivedWatch final : public api::Attached, public std::enable_shared_from_
     bool needs_node = false;  ///< wait until the agent's node is known
     /// If not empty, a view that ACLs have filtered is refused, and the error calls it by this name.
     std::string must_be_whole{};
+    /// For a configuration, whose last valid input is saved and whose errors are state changes.
+    std::optional<SavedConfig> config{};
   };
 
   /// Threads: any.
@@ -34,9 +37,14 @@ class DerivedWatch final : public api::Attached, public std::enable_shared_from_
   static detail::AnyWatch start(std::shared_ptr<api::AgentCore> core, Watch<T> source, Rule rule) {
     auto self = std::make_shared<DerivedWatch>(std::move(core), std::move(rule));
     self->attach();
-    source.on_change([self](const Result<Update<T>>& update) {
-      update.ok() ? self->offer(View<void>{update->view.meta, update->view.value})
-                  : self->offer(update.status());
+    source.on_change([self, views = source.source()](const Result<Update<T>>& update) {
+      if (update.ok()) return self->offer(View<void>{update->view.meta, update->view.value});
+      // An error overtakes the saved view that came with it, but first() must get that view. After an error,
+      // this completes at once.
+      views.first().then([self](const Result<View<T>>& view) {
+        if (view.ok() && !view->meta.live) self->offer(View<void>{view->meta, view->value});
+      });
+      self->offer(update.status());
     });
     return self->hand_out(std::make_shared<Watch<T>>(std::move(source)));
   }
@@ -58,6 +66,9 @@ class DerivedWatch final : public api::Attached, public std::enable_shared_from_
   void take(Result<View<void>> input);
   void advance();
   void advance_later();
+  void on_derived(const View<void>& input, const Result<detail::AnyValue>& derived);
+  /// Derives the last valid input, and then `invalid` again for its error.
+  void restore(const View<void>& invalid);
   /// A failover to another URL changes the node, which the source may have reflected before.
   void follow_node();
   void show(const Meta& meta, const Result<detail::AnyValue>& derived);
@@ -66,6 +77,8 @@ class DerivedWatch final : public api::Attached, public std::enable_shared_from_
   const detail::ValueType type_;
   const bool needs_node_;
   const std::string must_be_whole_;
+  const std::optional<SavedConfig> config_;
+  base::StateTracker tracker_;
   const std::shared_ptr<detail::Channel> channel_;
 
   std::recursive_mutex deriving_;  ///< guards the next two; held while `derive_` runs
@@ -77,6 +90,9 @@ class DerivedWatch final : public api::Attached, public std::enable_shared_from_
   Status input_error_;                     // came after it
   View<void> shown_;                       // the value is null until one is valid
   std::optional<View<void>> last_input_;
+  std::optional<View<void>> after_restore_;
+  detail::AnyValue stale_input_;  // the latest input, if it is not live
+  bool tried_restore_ = false;
   std::string node_;  // that `last_input_` was derived with
   std::uint64_t waits_for_node_ = 0;
   bool failing_ = false;

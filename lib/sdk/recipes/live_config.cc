@@ -55,7 +55,10 @@ AnyWatch watch_parsed_key(const KVStore& kv, const std::string& key, const Read&
     if (!pair) return Status(Code::kNotFound, "the configuration \"" + parser.name() + "\" does not exist");
     return parser.parse(pair->value);
   };
-  return recipes::DerivedWatch::start(core, kv.watch_key(key, read), {std::move(type), std::move(derive)});
+  return recipes::DerivedWatch::start(core, kv.watch_key(key, read),
+                                      {.type = std::move(type),
+                                       .derive = std::move(derive),
+                                       .config = recipes::SavedConfig{{key}, read.call}});
 }
 
 AnyWatch watch_parsed_prefix(const KVStore& kv, const std::string& prefix, const Read& read, ValueType type,
@@ -74,7 +77,8 @@ AnyWatch watch_parsed_prefix(const KVStore& kv, const std::string& prefix, const
   return recipes::DerivedWatch::start(core, kv.watch(prefix, read),
                                       {.type = std::move(type),
                                        .derive = std::move(derive),
-                                       .must_be_whole = "the configuration \"" + prefix + "\""});
+                                       .must_be_whole = "the configuration \"" + prefix + "\"",
+                                       .config = recipes::SavedConfig{{prefix, true}, read.call}});
 }
 
 }  // namespace discovery::inline v0::detail
