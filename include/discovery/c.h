@@ -8,7 +8,7 @@
 ///   null, except `options`, `call`, `user` and those marked optional. After a failure, `*out` is null.
 /// - Ownership: arguments are copied. The caller frees `*out` with the `_free` function of its type, which
 ///   accepts null. Handles may be freed in any order, also after their agent. Returned pointers are borrowed.
-/// - Threads: any threads may share a handle, except a pick. Free it only when no other call is using it.
+/// - Threads: any threads may share a handle, except a pick or a txn. Free it only when no call is using it.
 /// - Blocking: functions with a `call` block. In a callback they fail with DISCOVERY_FAILED_PRECONDITION.
 /// - `options` is a null-terminated array of "name=value" strings. Unknown names are refused, and those
 ///   marked * may be repeated. Booleans are "true" or "false". Names ending in `_ms` take milliseconds.
@@ -61,6 +61,9 @@ typedef struct discovery_resolver discovery_resolver;          ///< a load balan
 typedef struct discovery_pick discovery_pick;                  ///< an instance chosen for one request
 typedef struct discovery_session discovery_session;            ///< a session, which the library renews
 typedef struct discovery_lock discovery_lock;                  ///< a held lock or a won election
+typedef struct discovery_leadership discovery_leadership;      ///< a running leader loop
+typedef struct discovery_term discovery_term;                  ///< one period of leadership
+typedef struct discovery_txn discovery_txn;                    ///< the operations of a transaction
 
 /// A service instance. Only the library allocates it, and later releases may append members. None is null.
 typedef struct discovery_instance {
@@ -91,6 +94,8 @@ typedef void (*discovery_log_fn)(void* user, int32_t level, const char* unit, co
 /// Receives a view, valid during the call, or a failure and a null view. It runs on the agent's thread or on
 /// the one that frees the agent, and must not block or throw. It may free its watch.
 typedef void (*discovery_watch_fn)(void* user, discovery_code code, const discovery_view* view);
+/// Works while `term` is alive, on a thread of its own, and may block. `term` is valid during the call.
+typedef void (*discovery_lead_fn)(void* user, const discovery_term* term);
 
 #pragma GCC visibility push(default)
 
@@ -175,7 +180,7 @@ void discovery_watch_free(discovery_watch* watch);
 
 /// Watches a service and balances over it. Options: those of discovery_service_find(), eject_outliers
 /// (default true), and policy: "least_loaded" (default), "round_robin", "random_choice", "smooth_weighted",
-/// "weighted_random" or "consistent_hash".
+/// "weighted_random" or "consistent_hash". For retries: attempts (default 3) and timeout_ms.
 discovery_code discovery_resolver_new(discovery_agent* agent, const char* name, const char* const* options,
                                       discovery_resolver** out);
 /// Picks an instance, or fails with DISCOVERY_UNAVAILABLE. `key` (optional) is for "consistent_hash". Blocks
@@ -187,6 +192,9 @@ void discovery_resolver_free(discovery_resolver* resolver);
 const discovery_instance* discovery_pick_instance(const discovery_pick* pick);
 /// Tells the policy whether the instance worked (non-zero), and the time since the pick. Call it once.
 discovery_code discovery_pick_report(discovery_pick* pick, int32_t ok);
+/// Reports a failure, unless a result was reported, and picks for the next attempt. Call it once. Fails with
+/// DISCOVERY_UNAVAILABLE if no attempt, time, retry budget or instance remains.
+discovery_code discovery_pick_retry(discovery_pick* pick, discovery_pick** out);
 void discovery_pick_free(discovery_pick* pick);
 
 /// A view with the key's entry, or an empty view if it does not exist. Takes the read options.
@@ -211,6 +219,19 @@ discovery_code discovery_kv_watch(discovery_agent* agent, const char* key, const
 /// Watches the result of discovery_kv_list().
 discovery_code discovery_kv_watch_prefix(discovery_agent* agent, const char* prefix,
                                          const char* const* options, discovery_watch** out);
+
+discovery_code discovery_txn_new(discovery_txn** out);
+/// These add an operation, as discovery_kv_put() and discovery_kv_delete() but without token and datacenter.
+discovery_code discovery_txn_put(discovery_txn* txn, const char* key, const void* value, size_t size,
+                                 const char* const* options);
+discovery_code discovery_txn_delete(discovery_txn* txn, const char* key, const char* const* options);
+/// These add a condition: the key has this modify_index (0: it is absent), or this session holds it.
+discovery_code discovery_txn_require_index(discovery_txn* txn, const char* key, uint64_t modify_index);
+discovery_code discovery_txn_require_session(discovery_txn* txn, const char* key, const char* session);
+/// Applies all operations or, with DISCOVERY_CONFLICT, none. Options: token, datacenter.
+discovery_code discovery_kv_commit(discovery_agent* agent, const discovery_txn* txn,
+                                   const char* const* options, const discovery_call* call);
+void discovery_txn_free(discovery_txn* txn);
 
 /// Options: name, ttl_ms, lock_delay_ms, delete_keys, outlive_agent, node, token, datacenter.
 discovery_code discovery_session_open(discovery_agent* agent, const char* const* options,
@@ -248,6 +269,26 @@ discovery_code discovery_election_campaign(discovery_session* session, const cha
 /// the read options.
 discovery_code discovery_election_observe(discovery_agent* agent, const char* key, const char* const* options,
                                           discovery_watch** out);
+
+/// Calls `work` for each term. Options: value, ttl_ms, lock_delay_ms, fast_failover, node, token, datacenter.
+discovery_code discovery_lead(discovery_agent* agent, const char* key, const char* const* options,
+                              discovery_lead_fn work, void* user, discovery_leadership** out);
+/// Ends the loop. The key is released once `work` has returned.
+void discovery_leadership_stop(discovery_leadership* leadership);
+/// Waits for the loop's end. Returns DISCOVERY_OK after a stop, or else the error that ended it.
+discovery_code discovery_leadership_wait(discovery_leadership* leadership, const discovery_call* call);
+/// Stops the loop. Waits for `work` and the handover, except in `work` or a callback.
+void discovery_leadership_free(discovery_leadership* leadership);
+uint64_t discovery_term_fence(const discovery_term* term);       ///< The fencing token.
+const char* discovery_term_session(const discovery_term* term);  ///< The session that holds the key.
+/// Sleeps, at most until the term ends. Returns 1 if it is still alive; 0 ms only checks.
+int32_t discovery_term_sleep(const discovery_term* term, uint32_t duration_ms);
+/// A call with a timeout of 10 s that is cancelled when the term ends.
+const discovery_call* discovery_term_call(const discovery_term* term);
+
+/// The agent's metrics as Prometheus text.
+discovery_code discovery_agent_metrics(discovery_agent* agent, const discovery_call* call, char** out);
+void discovery_text_free(char* text);
 
 #pragma GCC visibility pop
 

@@ -76,5 +76,7 @@ class CallbackScope {
 /// Runs a callback of the host in a CallbackScope. It also returns if the callback calls pthread_exit(), as
 /// Python does while it shuts down: the agent needs its thread to deregister services and to stop.
 void call_host(const std::function<void()>& callback);
+/// The same without a CallbackScope, on a thread that may block.
+void call_host_blocking(const std::function<void()>& callback);
 
 }  // namespace discovery::c_api

@@ -2,17 +2,12 @@
 
 #include <chrono>
 
-struct discovery_call {  // NOLINT(readability-identifier-naming): a C type
-  discovery::Duration timeout;
-  std::stop_source stop{};
-};
-
 namespace discovery::c_api {
 
 Call begin_call(const discovery_call* call) {
   if (CallbackScope::active())
     fail(Code::kFailedPrecondition, "a blocking function cannot be called from a callback of the library");
-  if (call == nullptr) return {.timeout = std::chrono::seconds(10)};
+  if (call == nullptr) return {.timeout = kDefaultCallTimeout};
   if (call->stop.stop_requested()) fail(Code::kCancelled, "the call was cancelled");
   return {.timeout = call->timeout, .stop = call->stop.get_token()};
 }

@@ -2,6 +2,7 @@
 
 // Blocking on asynchronous operations, with the timeout and cancellation of a discovery_call.
 
+#include <chrono>
 #include <condition_variable>
 #include <memory>
 #include <mutex>
@@ -15,7 +16,14 @@
 
 #include "lib/sdk/c_api/boundary.h"
 
+struct discovery_call {  // NOLINT(readability-identifier-naming): a C type
+  discovery::Duration timeout;
+  std::stop_source stop{};
+};
+
 namespace discovery::c_api {
+
+inline constexpr Duration kDefaultCallTimeout = std::chrono::seconds(10);
 
 /// The limits of `call`, which may be null. Throws if it is cancelled or this thread must not block, so call
 /// it before creating an operation.

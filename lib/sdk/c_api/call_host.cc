@@ -27,6 +27,10 @@ struct ThreadExitGuard {
 
 void call_host(const std::function<void()>& callback) {
   const CallbackScope scope;
+  call_host_blocking(callback);
+}
+
+void call_host_blocking(const std::function<void()>& callback) {
   std::jmp_buf target;
   if (setjmp(target) == 0) call_guarded(callback, target);
 }

@@ -3,6 +3,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include <discovery/kv_store.h>
 
@@ -10,11 +11,23 @@
 #include "lib/sdk/c_api/options.h"
 #include "lib/sdk/c_api/view.h"
 
+struct discovery_txn {  // NOLINT(readability-identifier-naming): a C type
+  std::vector<discovery::KvOperation> operations;
+};
+
 namespace discovery::c_api {
 namespace {
 
 bool read_cas(const Option& option, std::optional<Index>& if_modified) {
   return option.name == "cas" && option.read_number("cas", if_modified.emplace());
+}
+
+bool read_put_option(const Option& option, Put& put) {
+  return option.read_number("flags", put.flags) || read_cas(option, put.if_modified);
+}
+
+bool read_erase_option(const Option& option, Erase& erase) {
+  return option.read("recurse", erase.prefix) || read_cas(option, erase.if_modified);
 }
 
 }  // namespace
@@ -61,10 +74,8 @@ discovery_code discovery_kv_put(discovery_agent* agent, const char* key, const v
     discovery::Put put;
     put.key = required(key, "key");
     put.value = bytes(value, size, "value");
-    read_options(options, [&](const Option& option) {
-      return option.read(limits) || option.read_number("flags", put.flags) ||
-             read_cas(option, put.if_modified);
-    });
+    read_options(options,
+                 [&](const Option& option) { return option.read(limits) || read_put_option(option, put); });
     await(agent_of(agent).kv().put(std::move(put), limits));
   });
 }
@@ -75,8 +86,7 @@ discovery_code discovery_kv_delete(discovery_agent* agent, const char* key, cons
     discovery::Call limits = begin_call(call);
     discovery::Erase erase{.key = required(key, "key")};
     read_options(options, [&](const Option& option) {
-      return option.read(limits) || option.read("recurse", erase.prefix) ||
-             read_cas(option, erase.if_modified);
+      return option.read(limits) || read_erase_option(option, erase);
     });
     await(agent_of(agent).kv().erase(std::move(erase), limits));
   });
@@ -97,3 +107,48 @@ discovery_code discovery_kv_watch_prefix(discovery_agent* agent, const char* pre
         agent_of(agent).kv().watch(required(prefix, "prefix"), with_options(discovery::Read{}, options)));
   });
 }
+
+discovery_code discovery_txn_new(discovery_txn** out) {
+  return create(out, [] { return new discovery_txn; });
+}
+
+discovery_code discovery_txn_put(discovery_txn* txn, const char* key, const void* value, size_t size,
+                                 const char* const* options) {
+  return guarded([&] {
+    discovery::Put put{.key = required(key, "key")};
+    put.value = bytes(value, size, "value");
+    read_options(options, [&](const Option& option) { return read_put_option(option, put); });
+    required(txn, "txn")->operations.emplace_back(std::move(put));
+  });
+}
+
+discovery_code discovery_txn_delete(discovery_txn* txn, const char* key, const char* const* options) {
+  return guarded([&] {
+    discovery::Erase erase{.key = required(key, "key")};
+    read_options(options, [&](const Option& option) { return read_erase_option(option, erase); });
+    required(txn, "txn")->operations.emplace_back(std::move(erase));
+  });
+}
+
+discovery_code discovery_txn_require_index(discovery_txn* txn, const char* key, uint64_t modify_index) {
+  return guarded([&] {
+    required(txn, "txn")->operations.emplace_back(discovery::Require{required(key, "key"), modify_index});
+  });
+}
+
+discovery_code discovery_txn_require_session(discovery_txn* txn, const char* key, const char* session) {
+  return guarded([&] {
+    const std::string holder = required(session, "session");
+    required(txn, "txn")->operations.emplace_back(discovery::Require{required(key, "key"), holder});
+  });
+}
+
+discovery_code discovery_kv_commit(discovery_agent* agent, const discovery_txn* txn,
+                                   const char* const* options, const discovery_call* call) {
+  return guarded([&] {
+    const discovery::Call limits = with_options(begin_call(call), options);
+    await(agent_of(agent).kv().commit(required(txn, "txn")->operations, limits));
+  });
+}
+
+void discovery_txn_free(discovery_txn* txn) { delete txn; }

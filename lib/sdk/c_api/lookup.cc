@@ -22,11 +22,19 @@ struct discovery_pick {
   discovery::Resolver::Lease lease;
   discovery::c_api::InstanceRecord record{*lease};
   bool reported = false;
+  bool retried = false;
 };
 // NOLINTEND(readability-identifier-naming)
 
 namespace discovery::c_api {
 namespace {
+
+bool read_retry_option(const Option& option, ResolverOptions& retries) {
+  constexpr unsigned kMaxAttempts = 16;
+  if (!option.read_number("attempts", retries.attempts)) return option.read("timeout_ms", retries.timeout);
+  if (retries.attempts == 0 || retries.attempts > kMaxAttempts) option.refuse("must be from 1 to 16");
+  return true;
+}
 
 BalancerPtr make_policy(const Option& policy) {
   switch (policy.choice({"least_loaded", "round_robin", "random_choice", "smooth_weighted", "weighted_random",
@@ -78,15 +86,18 @@ discovery_code discovery_resolver_new(discovery_agent* agent, const char* name, 
     discovery::Lookup lookup;
     std::string policy = "least_loaded";
     bool eject = true;
+    discovery::ResolverOptions retries;
     read_options(options, [&](const Option& option) {
-      return option.read(lookup) || option.read("policy", policy) || option.read("eject_outliers", eject);
+      return option.read(lookup) || option.read("policy", policy) || option.read("eject_outliers", eject) ||
+             read_retry_option(option, retries);
     });
     discovery::BalancerPtr balancer = make_policy({"policy", policy});
     if (eject) balancer = discovery::eject_outliers(std::move(balancer));
     discovery::Watch<discovery::Instances> watch =
         agent_of(agent).registry().watch(required(name, "name"), lookup);
     const discovery::Watch<discovery::Instances>::Source source = watch.source();
-    return new discovery_resolver{source, discovery::Resolver(std::move(watch), std::move(balancer))};
+    return new discovery_resolver{
+        source, discovery::Resolver(std::move(watch), std::move(balancer), std::move(retries))};
   });
 }
 
@@ -116,6 +127,17 @@ discovery_code discovery_pick_report(discovery_pick* pick, int32_t ok) {
     if (std::exchange(required(pick, "pick")->reported, true))
       fail(discovery::Code::kFailedPrecondition, "the outcome of this pick was already reported");
     pick->lease.done(ok != 0);
+  });
+}
+
+discovery_code discovery_pick_retry(discovery_pick* pick, discovery_pick** out) {
+  return create(out, [&] {
+    if (std::exchange(required(pick, "pick")->retried, true))
+      fail(discovery::Code::kFailedPrecondition, "this pick was already retried");
+    pick->reported = true;
+    std::optional<discovery::Resolver::Lease> next = pick->lease.retry();
+    if (!next) fail(discovery::Code::kUnavailable, "no attempt, time, retry budget or instance remains");
+    return new discovery_pick{*std::move(next)};
   });
 }
 

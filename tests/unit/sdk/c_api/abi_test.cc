@@ -78,8 +78,28 @@ PIN(discovery_lock_free, void(discovery_lock*));
 PIN(discovery_election_campaign,
     int32_t(discovery_session*, const char*, const void*, size_t, Limits, discovery_lock**));
 PIN(discovery_election_observe, int32_t(discovery_agent*, const char*, Options, discovery_watch**));
+PIN(discovery_agent_metrics, int32_t(discovery_agent*, Limits, char**));
+PIN(discovery_text_free, void(char*));
+PIN(discovery_pick_retry, int32_t(discovery_pick*, discovery_pick**));
+PIN(discovery_txn_new, int32_t(discovery_txn**));
+PIN(discovery_txn_put, int32_t(discovery_txn*, const char*, const void*, size_t, Options));
+PIN(discovery_txn_delete, int32_t(discovery_txn*, const char*, Options));
+PIN(discovery_txn_require_index, int32_t(discovery_txn*, const char*, uint64_t));
+PIN(discovery_txn_require_session, int32_t(discovery_txn*, const char*, const char*));
+PIN(discovery_txn_free, void(discovery_txn*));
+PIN(discovery_kv_commit, int32_t(discovery_agent*, const discovery_txn*, Options, Limits));
+PIN(discovery_lead,
+    int32_t(discovery_agent*, const char*, Options, discovery_lead_fn, void*, discovery_leadership**));
+PIN(discovery_leadership_stop, void(discovery_leadership*));
+PIN(discovery_leadership_wait, int32_t(discovery_leadership*, Limits));
+PIN(discovery_leadership_free, void(discovery_leadership*));
+PIN(discovery_term_fence, uint64_t(const discovery_term*));
+PIN(discovery_term_session, const char*(const discovery_term*));
+PIN(discovery_term_sleep, int32_t(const discovery_term*, uint32_t));
+PIN(discovery_term_call, Limits(const discovery_term*));
 #undef PIN
 
+static_assert(std::is_same_v<discovery_lead_fn, void (*)(void*, const discovery_term*)>);
 static_assert(std::is_same_v<discovery_log_fn, void (*)(void*, int32_t, const char*, const char*)>);
 static_assert(std::is_same_v<discovery_watch_fn, void (*)(void*, int32_t, const discovery_view*)>);
 

@@ -1,0 +1,82 @@
+// The leader loop.
+
+#include <chrono>
+#include <stop_token>
+#include <utility>
+
+#include <discovery/leader.h>
+
+#include "lib/sdk/c_api/agent.h"
+#include "lib/sdk/c_api/call.h"
+#include "lib/sdk/c_api/options.h"
+
+// NOLINTBEGIN(readability-identifier-naming): C types
+struct discovery_leadership {
+  discovery::Leadership loop;
+};
+
+struct discovery_term {
+  discovery::Term term;
+  discovery_call call{discovery::c_api::kDefaultCallTimeout};
+};
+// NOLINTEND(readability-identifier-naming)
+
+namespace discovery::c_api {
+namespace {
+
+bool read_leader_option(const Option& option, LeaderOptions& leader) {
+  if (option.name == "lock_delay_ms") return option.read(option.name, leader.lock_delay.emplace());
+  return option.read("value", leader.value) || option.read("ttl_ms", leader.ttl) ||
+         option.read("fast_failover", leader.fast_failover) || option.read("node", leader.node) ||
+         option.read("token", leader.token) || option.read("datacenter", leader.datacenter);
+}
+
+}  // namespace
+}  // namespace discovery::c_api
+
+// Inside a namespace, the C functions would lose the visibility that c.h gives them.
+// NOLINTNEXTLINE(google-build-using-namespace,google-global-names-in-headers)
+using namespace discovery::c_api;
+
+discovery_code discovery_lead(discovery_agent* agent, const char* key, const char* const* options,
+                              discovery_lead_fn work, void* user, discovery_leadership** out) {
+  return create(out, [&] {
+    discovery::LeaderOptions leader{.key = required(key, "key")};
+    read_options(options, [&](const Option& option) { return read_leader_option(option, leader); });
+    const auto run = [function = required(work, "work"), user](const discovery::Term& term) {
+      discovery_term handle{term};
+      const std::stop_callback on_end(term.stop(), [&handle] { discovery_call_cancel(&handle.call); });
+      call_host_blocking([&] { function(user, &handle); });
+    };
+    return new discovery_leadership{value_of(discovery::lead(agent_of(agent), std::move(leader), run))};
+  });
+}
+
+void discovery_leadership_stop(discovery_leadership* leadership) {
+  if (leadership != nullptr) leadership->loop.request_stop();
+}
+
+discovery_code discovery_leadership_wait(discovery_leadership* leadership, const discovery_call* call) {
+  return guarded([&] {
+    const discovery::Call limits = begin_call(call);
+    await_read(required(leadership, "leadership")->loop.finished(), limits);
+  });
+}
+
+void discovery_leadership_free(discovery_leadership* leadership) { delete leadership; }
+
+uint64_t discovery_term_fence(const discovery_term* term) { return term == nullptr ? 0 : term->term.fence(); }
+
+const char* discovery_term_session(const discovery_term* term) {
+  return term == nullptr ? nullptr : term->term.session().c_str();
+}
+
+int32_t discovery_term_sleep(const discovery_term* term, uint32_t duration_ms) {
+  bool alive = false;
+  if (term != nullptr) guarded([&] { alive = term->term.sleep_for(std::chrono::milliseconds(duration_ms)); });
+  return alive;
+}
+
+const discovery_call* discovery_term_call(const discovery_term* term) {
+  return term == nullptr ? nullptr : &term->call;
+}
