@@ -78,5 +78,8 @@ int32_t discovery_term_sleep(const discovery_term* term, uint32_t duration_ms) {
 }
 
 const discovery_call* discovery_term_call(const discovery_term* term) {
-  return term == nullptr ? nullptr : &term->call;
+  if (term == nullptr) return nullptr;
+  // The function may see the end of its term before the stop callback has run.
+  if (!term->term.alive()) std::stop_source(term->call.stop).request_stop();
+  return &term->call;
 }

@@ -313,6 +313,85 @@ TEST_CASE("the environment overrides options, and the log reaches the callback")
   CHECK(discovery_version() == discovery::version());
 }
 
+TEST_CASE("a failed pick is retried at another instance, up to the limit") {
+  const Agents agents;
+  const auto a = agents.add({"id=a"}), b = agents.add({"id=b"});
+  discovery_resolver* invalid = nullptr;
+  CHECK(refused(discovery_resolver_new(agents.agent, "web", Strings{"attempts=0"}, &invalid), "attempts"));
+  const auto resolver =
+      own(discovery_resolver_free, discovery_resolver_new, agents.agent, "web", Strings{"attempts=2"});
+  const auto first =
+      own(discovery_pick_free, discovery_resolver_pick, resolver.get(), nullptr, size_t{0}, nullptr);
+  const auto second = own(discovery_pick_free, discovery_pick_retry, first.get());
+  CHECK(std::string(discovery_pick_instance(first.get())->id) != discovery_pick_instance(second.get())->id);
+  discovery_pick* third = nullptr;
+  CHECK(discovery_pick_retry(first.get(), &third) == DISCOVERY_FAILED_PRECONDITION);
+  CHECK(discovery_pick_retry(second.get(), &third) == DISCOVERY_UNAVAILABLE);
+}
+
+TEST_CASE("a transaction applies all operations or none") {
+  const Agents agents;
+  const auto txn = own(discovery_txn_free, discovery_txn_new);
+  succeeds(discovery_txn_delete(txn.get(), "old/", Strings{"recurse=true"}));
+  succeeds(discovery_txn_require_index(txn.get(), "new", 0));
+  succeeds(discovery_txn_put(txn.get(), "new", "a\0b", 3, nullptr));
+  CHECK(refused(discovery_txn_put(txn.get(), "other", nullptr, 0, Strings{"token=x"}), "token"));
+  CHECK(refused(discovery_txn_require_session(txn.get(), "other", nullptr), "session"));
+  for (const discovery_code expected : {DISCOVERY_OK, DISCOVERY_CONFLICT}) {
+    succeeds(discovery_kv_put(agents.agent, "old/key", nullptr, 0, nullptr, nullptr));
+    CHECK(discovery_kv_commit(agents.agent, txn.get(), nullptr, nullptr) == expected);
+    const auto all = own(discovery_view_free, discovery_kv_list, agents.agent, "", nullptr, nullptr);
+    CHECK(discovery_view_size(all.get()) == (expected == DISCOVERY_OK ? 1 : 2));
+    CHECK(value_in(all) == std::string("a\0b", 3));
+  }
+}
+
+TEST_CASE("a leader makes fenced writes during its term, which the metrics count") {
+  const Agents agents;
+  struct Job {
+    discovery_agent* agent;
+    Owned<discovery_txn> txn = own(discovery_txn_free, discovery_txn_new);
+    std::promise<discovery_code> written{};
+    discovery_code after_term = DISCOVERY_OK;
+    uint64_t fence = 0;
+  } job{agents.agent};
+  const discovery_lead_fn work = [](void* user, const discovery_term* term) {
+    Job& self = *static_cast<Job*>(user);
+    self.fence = discovery_term_fence(term);
+    discovery_txn_require_session(self.txn.get(), "leader", discovery_term_session(term));
+    self.written.set_value(
+        discovery_kv_commit(self.agent, self.txn.get(), nullptr, discovery_term_call(term)));
+    while (discovery_term_sleep(term, 60000) != 0) {
+    }
+    self.after_term = discovery_kv_commit(self.agent, self.txn.get(), nullptr, discovery_term_call(term));
+  };
+  succeeds(discovery_txn_put(job.txn.get(), "beat", "1", 1, nullptr));
+  discovery_leadership* invalid = nullptr;
+  CHECK(refused(discovery_lead(agents.agent, "leader", Strings{"ttl_ms=0"}, work, &job, &invalid), "ttl"));
+  CHECK(refused(discovery_lead(agents.agent, "leader", nullptr, nullptr, &job, &invalid), "work"));
+  const auto leadership = own(discovery_leadership_free, discovery_lead, agents.agent, "leader",
+                              Strings{"value=me", "lock_delay_ms=0"}, work, &job);
+  CHECK(job.written.get_future().get() == DISCOVERY_OK);
+  CHECK(discovery_leadership_wait(leadership.get(), within(1).get()) == DISCOVERY_DEADLINE_EXCEEDED);
+  discovery_leadership_stop(leadership.get());
+  succeeds(discovery_leadership_wait(leadership.get(), nullptr));
+  CHECK(job.fence > 0);
+  CHECK(job.after_term == DISCOVERY_CANCELLED);
+  CHECK(discovery_kv_commit(agents.agent, job.txn.get(), nullptr, nullptr) == DISCOVERY_CONFLICT);
+  const auto text = own(discovery_text_free, discovery_agent_metrics, agents.agent, nullptr);
+  CHECK_THAT(text.get(), Catch::Contains("discovery_agent_state_changes{kind=\"term_ended\"} 1\n"));
+}
+
+TEST_CASE("a new token applies to later calls") {
+  const auto agent = start({"mode=embedded", "token=root",
+                            R"(config=acl { enabled = true, tokens { initial_management = "root" } })"});
+  succeeds(discovery_agent_ready(agent.get(), nullptr));
+  succeeds(discovery_agent_set_token(agent.get(), "unknown", nullptr));
+  CHECK(discovery_kv_put(agent.get(), "key", nullptr, 0, nullptr, nullptr) == DISCOVERY_UNAUTHENTICATED);
+  succeeds(discovery_agent_set_token(agent.get(), "root", nullptr));
+  succeeds(discovery_kv_put(agent.get(), "key", nullptr, 0, nullptr, nullptr));
+}
+
 TEST_CASE("invalid arguments are named") {
   const auto owned = start({"mode=embedded"});
   discovery_agent* agent = owned.get();
