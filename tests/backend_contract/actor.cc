@@ -429,11 +429,20 @@ class Actor {
   std::optional<d::Leadership> leadership_;
 };
 
+struct ChangePrinter final : d::Observer {
+  void state_changed(const d::StateChange& change) override {
+    say("change " + std::to_string(static_cast<int>(change.kind)) + " " + change.subject);
+  }
+};
+
 }  // namespace
 
 int main(int argc, char** argv) {
   auto options = d::options_from_environment(std::getenv);
   if (options.ok() && argc > 1) options->data_dir = argv[1];
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread runs yet
+  if (options.ok() && std::getenv("PRINT_CHANGES") != nullptr)
+    options->observer = std::make_shared<ChangePrinter>();
   const auto agent =
       options.ok() ? d::Agent::start(*options, {.log = std::make_shared<Log>()}) : options.status();
   say("= " + json(agent.status()));

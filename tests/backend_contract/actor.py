@@ -9,6 +9,8 @@ from harness.check import PATIENCE, Run, eventually, expect, until
 from harness.process import Piped, environment
 
 PROGRAM = f"{BUILD}/tests/backend_actor"
+CHANGE_KINDS = ["ejected", "restored", "disconnected", "connected", "watch_failed", "watch_recovered", "renewal_failed",
+                "renewal_recovered", "term_started", "term_ended"]
 
 
 class Actor(Piped):
@@ -69,6 +71,13 @@ class Actor(Piped):
 
     def await_log(self, text):
         eventually(f"a warning with {text!r}", lambda: any(line.startswith("log ") and text in line for line in self.said))
+
+    def await_changes(self, *wanted):
+        """Waits until the observer's latest changes of these kinds are these, in order."""
+        def latest():
+            kinds = [CHANGE_KINDS[int(line.split()[1])] for line in self.said if line.startswith("change ")]
+            return [kind for kind in kinds if kind in wanted][-len(wanted):]
+        until("the observed changes", latest, list(wanted))
 
     def pause(self):
         self.process.send_signal(signal.SIGSTOP)

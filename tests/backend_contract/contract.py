@@ -63,6 +63,29 @@ def serves_stale_and_saved_views(server, folder):
     actor.await_addresses("db", [THREE])
 
 
+def reports_state_changes(server, _):
+    server.set_instances("db", [ONE])
+    actor = Actor(server.url, PRINT_CHANGES="1")
+    actor("watch", "db", "db")
+    pairs = [("watch_failed", "watch_recovered")]
+    if "locks" in server.can:
+        pairs.append(("disconnected", "connected"))
+    if "registration" in server.can:
+        actor("add", "observed", name="observed", address="192.0.2.1", port=80, lease=3000)
+        pairs.append(("renewal_failed", "renewal_recovered"))
+    elif "locks" in server.can:
+        actor("session", ttl=6000)
+        actor("lock", "observed")
+        pairs.append(("renewal_failed",))  # the Lease may expire before the server is back
+    server.stop()
+    for pair in pairs:
+        actor.await_changes(pair[0])
+    server.start()
+    for pair in pairs:
+        actor.await_changes(*pair)
+    actor.exit()
+
+
 def reads_keys(server, _):
     actor = Actor(server.url)
     if "keys" not in server.can:
@@ -275,4 +298,4 @@ def refuses_what_only_consul_has(server, _):
 
 CASES = [finds_and_watches, reads_keys, writes_keys, registers, excludes_other_holders, replaces_a_paused_holder,
          runs_the_election_example, runs_the_leader_loop, follows_configuration_and_shards, refuses_what_only_consul_has,
-         serves_stale_and_saved_views]
+         serves_stale_and_saved_views, reports_state_changes]

@@ -1,0 +1,150 @@
+#include <stdexcept>
+
+#include <discovery/lock.h>
+#include <discovery/resolver.h>
+#include <discovery/testing/fixture.h>
+
+#include "tests/unit/sdk/recipes/helpers.h"
+
+namespace discovery::recipes_test {
+namespace {
+
+TEST_CASE("a fixture's changes have reached the watches when they return", "[fixture]") {
+  testing::Fixture fixture;
+  auto web = fixture.agent().registry().watch("web");
+  auto key = fixture.agent().kv().watch_key("key");
+  for (int round = 0; round < 20; ++round) {
+    REQUIRE(fixture.add_instance({.name = "web", .id = "a"}).ok());
+    REQUIRE(web.latest().value->size() == 1);
+    REQUIRE(fixture.set_health("a", round % 2 == 0 ? Health::kCritical : Health::kMaintenance).ok());
+    REQUIRE(web.latest().value->empty());
+  }
+  REQUIRE(fixture.set_health("a", Health::kPassing).ok());
+  fixture.run_for(1h);
+  CHECK(web.latest().value->size() == 1);
+  REQUIRE(fixture.remove_instance("a").ok());
+  CHECK(web.latest().value->empty());
+  REQUIRE(fixture.put("key", "1").ok());
+  CHECK(key.latest().value->has_value());
+  REQUIRE(fixture.erase("key").ok());
+  CHECK_FALSE(key.latest().value->has_value());
+}
+
+TEST_CASE("a fixture names mistakes and does not hang", "[fixture]") {
+  CHECK_THROWS_WITH(testing::Fixture({.max_blocking_queries = 0}), Catch::Contains("max_blocking_queries"));
+  testing::Fixture fixture;
+  check_error(fixture.set_health("a", Health::kPassing), Code::kNotFound, "\"a\"");
+  check_error(fixture.remove_instance("a"), Code::kNotFound, "\"a\"");
+  check_error(fixture.add_instance({.name = "web", .checks = {{}}}), Code::kInvalidArgument, "checks");
+  check_error(fixture.grant_term("leader"), Code::kDeadlineExceeded, "no candidate");
+  auto watch = fixture.agent().kv().watch_key("key");
+  value_of(watch.next().get());
+  check_error(fixture.agent().with_timeout(watch.next(), 1s).get().status(), Code::kDeadlineExceeded,
+              "deadline");
+  check_error(watch.next().get().status(), Code::kDeadlineExceeded, "virtual time");
+  Status in_callback;
+  fixture.timers()->after(1s, [&] { in_callback = fixture.agent().node().get().status(); }, {});
+  fixture.run_for(2s);
+  CHECK(in_callback.code() == Code::kFailedPrecondition);
+}
+
+TEST_CASE("a resolver's blocking call works in a fixture", "[fixture]") {
+  testing::Fixture fixture;
+  for (const char* id : {"a", "b"}) REQUIRE(fixture.add_instance({.name = "web", .id = id}).ok());
+  Resolver resolver(fixture.agent().registry().watch("web"), nullptr, {.timers = fixture.timers()});
+  int attempts = 0;
+  CHECK(resolver
+            .call([&](const Instance&) {
+              return ++attempts < 3 ? Status(Code::kUnavailable, "down") : Status();
+            })
+            .ok());
+}
+
+TEST_CASE("blocking leaders run in virtual time, and reproducibly", "[fixture]") {
+  const auto run = [seed = GENERATE(1U, 2U, 3U)] {
+    testing::Fixture fixture({}, seed);
+    int beats = 0, running = 0;
+    const auto work = [&, kv = fixture.agent().kv()](const Term& term) {
+      ++running;
+      while (term.sleep_for(1min)) beats += kv.put("beat", "x").get().ok() ? 1 : 0;
+      (void)kv.erase("beat").get();
+      --running;
+    };
+    REQUIRE(fixture.end_term("leader").ok());
+    {
+      const auto first = value_of(lead(fixture.agent(), {.key = "leader"}, work));
+      const auto second = value_of(lead(fixture.agent(), {.key = "leader", .fast_failover = true}, work));
+      for (int term = 1; term <= 3; ++term) {
+        REQUIRE(fixture.end_term("leader").ok());
+        fixture.run_for(1min);
+        CHECK(running == 0);
+        REQUIRE(fixture.grant_term("leader").ok());
+        CHECK(running == 1);
+        fixture.run_for(150s);
+        CHECK(beats == 2 * term);
+      }
+    }
+    CHECK(running == 0);
+    return fixture.trace();
+  };
+  CHECK(run() == run());
+}
+
+TEST_CASE("a simulated leader's function follows its machine", "[fixture]") {
+  std::optional<World> world(std::in_place);
+  auto agent = value_of(world->start({.data_dir = "/data"}));
+  int writes = 0;
+  bool returned = false;
+  const auto leadership = value_of(lead(*agent, {.key = "leader"}, [&, kv = agent->kv()](const Term& term) {
+    while (kv.put("key", "x").get().ok() && term.sleep_for(1ms)) ++writes;
+    (void)term.stopped().get();
+    returned = true;
+  }));
+  REQUIRE(world->run_until([&] { return writes == 3; }));
+  world->pause("one", 2s);
+  world->run_for(1s);
+  CHECK(writes == 3);
+  world->run_for(1s + GENERATE(0, 1, 2, 3) * 700us);
+  SECTION("a crash") {
+    world->crash(std::move(agent));
+    world->run_for(1s);
+  }
+  SECTION("the end of the simulation") {
+    agent.reset();
+    world.reset();
+  }
+  CHECK(returned);
+}
+
+TEST_CASE("a simulated leader's function may throw, or destroy its leadership", "[fixture]") {
+  testing::Fixture fixture;
+  int terms = 0;
+  std::optional<Leadership> leadership;
+  leadership = value_of(lead(fixture.agent(), {.key = "leader"}, [&](const Term&) {
+    if (++terms == 1) throw std::runtime_error("failed");
+    leadership.reset();
+  }));
+  fixture.run_for(1min);
+  CHECK(terms == 2);
+}
+
+TEST_CASE("const handles read and write", "[fixture]") {
+  const testing::Fixture fixture;
+  const Agent& agent = fixture.agent();
+  const KVStore kv = agent.kv();
+  const Registry registry = agent.registry();
+  const Events events = agent.events();
+  value_of(kv.commit({Put{"key", "1"}}).get());
+  CHECK(value_of(kv.list("").get()).value->size() == 1);
+  const Registration service = value_of(registry.add({.name = "web"}).get());
+  value_of(service.set_maintenance(true).get());
+  CHECK(value_of(registry.find("web").get()).value->empty());
+  value_of(events.fire({.name = "deploy"}).get());
+  const Session session = value_of(agent.open_session().get());
+  const Lock lock(session, "lock");
+  CHECK(value_of(lock.try_acquire().get()).alive());
+  value_of(session.close().get());
+}
+
+}  // namespace
+}  // namespace discovery::recipes_test
