@@ -71,12 +71,23 @@ check_client() { # NAME PREFIX
   echo "install: $1 client: ok"
 }
 
+# The greeter's unit tests, which link discovery::testing beside discovery::client.
+check_testing() { # NAME PREFIX
+  local dir=$work/greeter-$1
+  {
+    cmake -G Ninja -S "$here/greeter" -B "$dir" -DCMAKE_CXX_COMPILER_LAUNCHER=ccache -DCMAKE_PREFIX_PATH="$2" &&
+      cmake --build "$dir" && timeout 60 "$dir/greeter_test"
+  } >"$work/log" 2>&1 || { cat "$work/log" >&2; fail "$1: the greeter's unit tests failed"; }
+  echo "install: $1 testing: ok"
+}
+
 # --- static ------------------------------------------------------------------------------------------------------------
 
 cmake --install "$build" --prefix "$work/static" >/dev/null
 by_cmake "static, find_package" find_package -DCMAKE_PREFIX_PATH="$work/static"
 by_pkg_config "static, pkg-config" "$work/static"
 check_client static "$work/static"
+check_testing static "$work/static"
 
 read -ra static_flags < <(PKG_CONFIG_PATH=$(dirname "$(find "$work/static" -name discovery.pc)") pkg-config --static --libs discovery)
 g++ -static "$work/build-static,-find_package/CMakeFiles/consumer.dir/main.cc.o" -o "$work/all-static" "${static_flags[@]}" 2>"$work/log" ||
@@ -175,6 +186,7 @@ done
 by_cmake "shared, find_package" find_package -DCMAKE_PREFIX_PATH="$work/shared"
 by_pkg_config "shared, pkg-config" "$work/shared"
 check_client shared "$work/shared"
+check_testing shared "$work/shared"
 "$here/c_api.sh" "$work/static" "$work/shared" "$build/discoveryd"
 
 # Nothing but discovery's own names leaves the library.
