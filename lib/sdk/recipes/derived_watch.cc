@@ -12,12 +12,6 @@ constexpr Duration kDeriveRetry = std::chrono::milliseconds(100);
 constexpr std::uint64_t kWaitsForNode = 20;
 constexpr Duration kNodeInterval = std::chrono::seconds(1);
 
-/// A configuration that was deleted or may no longer be read must not return during an outage.
-bool withdraws_config(const Status& failure) {
-  const Code code = failure.code();
-  return code == Code::kNotFound || code == Code::kPermissionDenied || code == Code::kUnauthenticated;
-}
-
 std::shared_ptr<detail::Channel> make_channel(const api::AgentCore& core, const detail::ValueType& type) {
   return std::make_shared<detail::Channel>(core.executor(), type.make_view({.live = false}, type.initial));
 }
@@ -116,7 +110,7 @@ void DerivedWatch::advance() {
   }
   if (!input_) {
     if (input_error_.ok()) return;
-    if (config_ && withdraws_config(input_error_)) config_->remove(*core_);
+    forget_if_withdrawn(input_error_);
     failing_ = true;
     return channel_->fail(std::exchange(input_error_, {}));
   }
@@ -157,12 +151,23 @@ void DerivedWatch::advance() {
 }
 
 void DerivedWatch::on_derived(const View<void>& input, const Result<detail::AnyValue>& derived) {
-  if (config_ && derived.ok() && (failing_ || *derived != shown_.value)) config_->save(*core_, input);
+  if (config_ && derived.ok()) {
+    last_valid_ = input;
+    if (input.meta.live) last_valid_->meta.as_of = core_->parts().env->clock().wall();
+  }
+  if (last_valid_) config_->save(*core_, *last_valid_);  // also if it is unchanged: the token may be new
   // Only in place of a saved view, so that its rules for revoked and expired tokens apply.
   if (config_ && !shown_.value && !input.meta.live && derived.status().code() == Code::kInvalidArgument &&
       !std::exchange(tried_restore_, true))
     return restore(input);
   show(input.meta, derived);
+}
+
+void DerivedWatch::forget_if_withdrawn(const Status& failure) {
+  const Code code = failure.code();
+  if (code != Code::kNotFound && code != Code::kPermissionDenied && code != Code::kUnauthenticated) return;
+  last_valid_.reset();
+  if (config_) config_->remove(*core_);
 }
 
 void DerivedWatch::restore(const View<void>& invalid) {
@@ -196,7 +201,7 @@ void DerivedWatch::advance_later() {
 
 void DerivedWatch::show(const Meta& meta, const Result<detail::AnyValue>& derived) {
   tracker_.note(derived.status());
-  if (config_ && withdraws_config(derived.status())) config_->remove(*core_);
+  forget_if_withdrawn(derived.status());
   const bool was_failing = std::exchange(failing_, !derived.ok());
   if (derived.ok()) {
     const bool changed = *derived != shown_.value || meta.live != shown_.meta.live || was_failing;

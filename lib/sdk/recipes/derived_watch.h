@@ -67,6 +67,8 @@ class DerivedWatch final : public api::Attached, public std::enable_shared_from_
   void advance();
   void advance_later();
   void on_derived(const View<void>& input, const Result<detail::AnyValue>& derived);
+  /// A configuration that was deleted or may no longer be read must not return during an outage.
+  void forget_if_withdrawn(const Status& failure);
   /// Derives the last valid input, and then `invalid` again for its error.
   void restore(const View<void>& invalid);
   /// A failover to another URL changes the node, which the source may have reflected before.
@@ -90,6 +92,7 @@ class DerivedWatch final : public api::Attached, public std::enable_shared_from_
   Status input_error_;                     // came after it
   View<void> shown_;                       // the value is null until one is valid
   std::optional<View<void>> last_input_;
+  std::optional<View<void>> last_valid_;  // of a configuration
   std::optional<View<void>> after_restore_;
   detail::AnyValue stale_input_;  // the latest input, if it is not live
   bool tried_restore_ = false;

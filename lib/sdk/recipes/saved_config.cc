@@ -57,10 +57,9 @@ void SavedConfig::save(api::AgentCore& core, const View<void>& view) const {
   } else if (const auto& pair = *static_cast<const std::optional<KvPair>*>(view.value.get())) {
     saved.push_back({pair->key, pair->value});
   }
-  files->keep(saved_name(core, *this),
-              {.at = view.meta.live ? core.parts().env->clock().wall() : view.meta.as_of,
-               .index = view.meta.index,
-               .body = std::make_shared<const std::string>(codec::to_json(saved))});
+  files->keep(saved_name(core, *this), {.at = view.meta.as_of,
+                                        .index = view.meta.index,
+                                        .body = std::make_shared<const std::string>(codec::to_json(saved))});
 }
 
 void SavedConfig::remove(api::AgentCore& core) const {

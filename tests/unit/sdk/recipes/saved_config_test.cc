@@ -37,11 +37,19 @@ struct ConfiguredProgram {
     start();
     return world.wait(config->first());
   }
+  /// The next start uses it.
+  void create_token() {
+    options.token = "00000000-0000-4000-8000-00000000000b";
+    const std::string token = R"({"Policies":[{"Name":"global-management"}],"AccessorID":")" + accessor +
+                              R"(","SecretID":")" + options.token + "\"}";
+    REQUIRE(value_of(world.wait(server->request({"PUT", "/v1/acl/token", token}))).status == 200);
+  }
   void start_server() {
     server = value_of(world.start(server_options, "server"));
     world.run_for(2min);
   }
 
+  const std::string accessor = "00000000-0000-4000-8000-00000000000a";
   const bool by_prefix = GENERATE(false, true);
   const bool remote = GENERATE(true, false);
   AgentOptions options =
@@ -94,19 +102,25 @@ TEST_CASE("a saved configuration is not used where it does not apply", "[saved_c
   CHECK(*program.config->latest().value == 0);
 }
 
+TEST_CASE("a saved configuration follows a token rotation", "[saved_config]") {
+  ConfiguredProgram program;
+  CAPTURE(program.remote, program.by_prefix);
+  program.set("seven");
+  program.create_token();
+  value_of(program.world.wait(program.agent->set_token(program.options.token)));
+  program.world.run_for(10s);
+  program.world.crash(std::move(program.server));
+  CHECK(*value_of(program.restart()).value == 7);
+}
+
 TEST_CASE("a saved configuration ends with its token", "[saved_config]") {
   ConfiguredProgram program;
-  const std::string accessor = "00000000-0000-4000-8000-00000000000a";
-  program.options.token = "00000000-0000-4000-8000-00000000000b";
-  const std::string token = R"({"Policies":[{"Name":"global-management"}],"AccessorID":")" + accessor +
-                            R"(","SecretID":")" + program.options.token + "\"}";
-  REQUIRE(value_of(program.world.wait(program.server->request({"PUT", "/v1/acl/token", token}))).status ==
-          200);
+  program.create_token();
   (void)program.restart();
   program.world.run_for(1min);
   program.set("seven");
   REQUIRE(*program.config->latest().value == 7);
-  value_of(program.world.wait(program.server->request({"DELETE", "/v1/acl/token/" + accessor})));
+  value_of(program.world.wait(program.server->request({"DELETE", "/v1/acl/token/" + program.accessor})));
   program.world.run_for(10min);
   program.world.crash(std::move(program.server));
   CHECK_FALSE(program.restart().ok());
