@@ -180,7 +180,7 @@ void discovery_watch_free(discovery_watch* watch);
 
 /// Watches a service and balances over it. Options: those of discovery_service_find(), eject_outliers
 /// (default true), and policy: "least_loaded" (default), "round_robin", "random_choice", "smooth_weighted",
-/// "weighted_random" or "consistent_hash". For retries: attempts (default 3) and timeout_ms.
+/// "weighted_random" or "consistent_hash". For retries: attempts, timeout_ms, backoff_ms, idempotent.
 discovery_code discovery_resolver_new(discovery_agent* agent, const char* name, const char* const* options,
                                       discovery_resolver** out);
 /// Picks an instance, or fails with DISCOVERY_UNAVAILABLE. `key` (optional) is for "consistent_hash". Blocks
@@ -192,9 +192,10 @@ void discovery_resolver_free(discovery_resolver* resolver);
 const discovery_instance* discovery_pick_instance(const discovery_pick* pick);
 /// Tells the policy whether the instance worked (non-zero), and the time since the pick. Call it once.
 discovery_code discovery_pick_report(discovery_pick* pick, int32_t ok);
-/// Reports a failure, unless a result was reported, and picks for the next attempt. Call it once. Fails with
-/// DISCOVERY_UNAVAILABLE if no attempt, time, retry budget or instance remains.
-discovery_code discovery_pick_retry(discovery_pick* pick, discovery_pick** out);
+/// The same with a code. Errors such as DISCOVERY_NOT_FOUND count neither for nor against the instance.
+discovery_code discovery_pick_report_code(discovery_pick* pick, discovery_code code);
+/// Reports a failure unless reported, and picks again, once. DISCOVERY_UNAVAILABLE: no retry is allowed.
+discovery_code discovery_pick_retry(discovery_pick* pick, const discovery_call* call, discovery_pick** out);
 void discovery_pick_free(discovery_pick* pick);
 
 /// A view with the key's entry, or an empty view if it does not exist. Takes the read options.
@@ -273,8 +274,7 @@ discovery_code discovery_election_observe(discovery_agent* agent, const char* ke
 /// Calls `work` for each term. Options: value, ttl_ms, lock_delay_ms, fast_failover, node, token, datacenter.
 discovery_code discovery_lead(discovery_agent* agent, const char* key, const char* const* options,
                               discovery_lead_fn work, void* user, discovery_leadership** out);
-/// Ends the loop. The key is released once `work` has returned.
-void discovery_leadership_stop(discovery_leadership* leadership);
+void discovery_leadership_stop(discovery_leadership* leadership);  ///< Ends the term and the loop.
 /// Waits for the loop's end. Returns DISCOVERY_OK after a stop, or else the error that ended it.
 discovery_code discovery_leadership_wait(discovery_leadership* leadership, const discovery_call* call);
 /// Stops the loop. Waits for `work` and the handover, except in `work` or a callback.
@@ -286,8 +286,9 @@ int32_t discovery_term_sleep(const discovery_term* term, uint32_t duration_ms);
 /// A call with a timeout of 10 s that is cancelled when the term ends.
 const discovery_call* discovery_term_call(const discovery_term* term);
 
-/// The agent's metrics as Prometheus text.
-discovery_code discovery_agent_metrics(discovery_agent* agent, const discovery_call* call, char** out);
+/// Prometheus text of the agent and of `resolvers` (optional), a null-terminated array.
+discovery_code discovery_agent_metrics(discovery_agent* agent, discovery_resolver* const* resolvers,
+                                       const discovery_call* call, char** out);
 void discovery_text_free(char* text);
 
 #pragma GCC visibility pop

@@ -152,18 +152,6 @@ discovery_code discovery_agent_leave(discovery_agent* agent, const discovery_cal
   return guarded([&] { await(agent_of(agent).leave(begin_call(call))); });
 }
 
-discovery_code discovery_agent_metrics(discovery_agent* agent, const discovery_call* call, char** out) {
-  return create(out, [&] {
-    const discovery::Call limits = begin_call(call);
-    const std::string text = discovery::prometheus_text(await_read(agent_of(agent).metrics(), limits));
-    char* const copy = new char[text.size() + 1]();
-    text.copy(copy, text.size());
-    return copy;
-  });
-}
-
-void discovery_text_free(char* text) { delete[] text; }
-
 const char* discovery_agent_http_address(const discovery_agent* agent) {
   return agent == nullptr ? nullptr : agent->agent->http_address().c_str();
 }

@@ -1,9 +1,12 @@
-// Finding, watching and picking the instances of a service.
+// Finding, watching and picking the instances of a service, and the metrics that cover those picks.
 
+#include <algorithm>
 #include <cstdint>
+#include <iterator>
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include <discovery/balance.h>
 #include <discovery/resolver.h>
@@ -30,10 +33,19 @@ namespace discovery::c_api {
 namespace {
 
 bool read_retry_option(const Option& option, ResolverOptions& retries) {
-  constexpr unsigned kMaxAttempts = 16;
-  if (!option.read_number("attempts", retries.attempts)) return option.read("timeout_ms", retries.timeout);
-  if (retries.attempts == 0 || retries.attempts > kMaxAttempts) option.refuse("must be from 1 to 16");
-  return true;
+  RetryPolicy& policy = retries.retry;
+  if (option.name == "attempts") return option.read_number(option.name, policy.attempts.emplace());
+  if (option.name == "backoff_ms") return option.read(option.name, policy.backoff.emplace());
+  if (option.name == "idempotent") return option.read(option.name, policy.idempotent.emplace());
+  return option.read("timeout_ms", retries.timeout);
+}
+
+void await_pause(Duration pause, const Call& limits) {
+  if (pause <= Duration::zero()) return;
+  if (limits.timeout > Duration::zero() && pause >= limits.timeout)
+    fail(Code::kDeadlineExceeded, "the pause before the retry exceeds the call's timeout");
+  const Status ended = Signal().wait({.timeout = pause, .stop = limits.stop});
+  if (ended.code() == Code::kCancelled) check(ended);
 }
 
 BalancerPtr make_policy(const Option& policy) {
@@ -87,6 +99,7 @@ discovery_code discovery_resolver_new(discovery_agent* agent, const char* name, 
     std::string policy = "least_loaded";
     bool eject = true;
     discovery::ResolverOptions retries;
+    retries.name = required(name, "name");
     read_options(options, [&](const Option& option) {
       return option.read(lookup) || option.read("policy", policy) || option.read("eject_outliers", eject) ||
              read_retry_option(option, retries);
@@ -96,8 +109,9 @@ discovery_code discovery_resolver_new(discovery_agent* agent, const char* name, 
     discovery::Watch<discovery::Instances> watch =
         agent_of(agent).registry().watch(required(name, "name"), lookup);
     const discovery::Watch<discovery::Instances>::Source source = watch.source();
-    return new discovery_resolver{
-        source, discovery::Resolver(std::move(watch), std::move(balancer), std::move(retries))};
+    discovery::Resolver resolver(std::move(watch), std::move(balancer), std::move(retries));
+    if (resolver.status().code() == discovery::Code::kInvalidArgument) check(resolver.status());
+    return new discovery_resolver{source, std::move(resolver)};
   });
 }
 
@@ -123,22 +137,48 @@ const discovery_instance* discovery_pick_instance(const discovery_pick* pick) {
 }
 
 discovery_code discovery_pick_report(discovery_pick* pick, int32_t ok) {
+  return discovery_pick_report_code(pick, ok != 0 ? DISCOVERY_OK : DISCOVERY_UNAVAILABLE);
+}
+
+discovery_code discovery_pick_report_code(discovery_pick* pick, discovery_code code) {
   return guarded([&] {
+    if (code < DISCOVERY_OK || code > DISCOVERY_INTERNAL)
+      fail(discovery::Code::kInvalidArgument, "code must be a discovery_code");
     if (std::exchange(required(pick, "pick")->reported, true))
       fail(discovery::Code::kFailedPrecondition, "the outcome of this pick was already reported");
-    pick->lease.done(ok != 0);
+    pick->lease.done(code == DISCOVERY_OK
+                         ? discovery::Status()
+                         : discovery::Status(static_cast<discovery::Code>(code), "the call failed"));
   });
 }
 
-discovery_code discovery_pick_retry(discovery_pick* pick, discovery_pick** out) {
+discovery_code discovery_pick_retry(discovery_pick* pick, const discovery_call* call, discovery_pick** out) {
   return create(out, [&] {
+    const discovery::Call limits = begin_call(call);
     if (std::exchange(required(pick, "pick")->retried, true))
       fail(discovery::Code::kFailedPrecondition, "this pick was already retried");
     pick->reported = true;
     std::optional<discovery::Resolver::Lease> next = pick->lease.retry();
     if (!next) fail(discovery::Code::kUnavailable, "no attempt, time, retry budget or instance remains");
+    await_pause(next->pause(), limits);
     return new discovery_pick{*std::move(next)};
   });
 }
 
 void discovery_pick_free(discovery_pick* pick) { delete pick; }
+
+discovery_code discovery_agent_metrics(discovery_agent* agent, discovery_resolver* const* resolvers,
+                                       const discovery_call* call, char** out) {
+  return create(out, [&] {
+    const discovery::Call limits = begin_call(call);
+    std::vector<discovery::Metric> metrics = await_read(agent_of(agent).metrics(), limits);
+    for (; resolvers != nullptr && *resolvers != nullptr; ++resolvers)
+      std::ranges::move((*resolvers)->resolver.metrics(), std::back_inserter(metrics));
+    const std::string text = discovery::prometheus_text(metrics);
+    char* const copy = new char[text.size() + 1]();
+    text.copy(copy, text.size());
+    return copy;
+  });
+}
+
+void discovery_text_free(char* text) { delete[] text; }

@@ -78,9 +78,10 @@ PIN(discovery_lock_free, void(discovery_lock*));
 PIN(discovery_election_campaign,
     int32_t(discovery_session*, const char*, const void*, size_t, Limits, discovery_lock**));
 PIN(discovery_election_observe, int32_t(discovery_agent*, const char*, Options, discovery_watch**));
-PIN(discovery_agent_metrics, int32_t(discovery_agent*, Limits, char**));
+PIN(discovery_agent_metrics, int32_t(discovery_agent*, discovery_resolver* const*, Limits, char**));
 PIN(discovery_text_free, void(char*));
-PIN(discovery_pick_retry, int32_t(discovery_pick*, discovery_pick**));
+PIN(discovery_pick_report_code, int32_t(discovery_pick*, int32_t));
+PIN(discovery_pick_retry, int32_t(discovery_pick*, Limits, discovery_pick**));
 PIN(discovery_txn_new, int32_t(discovery_txn**));
 PIN(discovery_txn_put, int32_t(discovery_txn*, const char*, const void*, size_t, Options));
 PIN(discovery_txn_delete, int32_t(discovery_txn*, const char*, Options));

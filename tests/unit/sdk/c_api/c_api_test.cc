@@ -318,15 +318,20 @@ TEST_CASE("a failed pick is retried at another instance, up to the limit") {
   const auto a = agents.add({"id=a"}), b = agents.add({"id=b"});
   discovery_resolver* invalid = nullptr;
   CHECK(refused(discovery_resolver_new(agents.agent, "web", Strings{"attempts=0"}, &invalid), "attempts"));
-  const auto resolver =
-      own(discovery_resolver_free, discovery_resolver_new, agents.agent, "web", Strings{"attempts=2"});
+  const auto resolver = own(discovery_resolver_free, discovery_resolver_new, agents.agent, "web",
+                            Strings{"attempts=2", "backoff_ms=1", "idempotent=true"});
   const auto first =
       own(discovery_pick_free, discovery_resolver_pick, resolver.get(), nullptr, size_t{0}, nullptr);
-  const auto second = own(discovery_pick_free, discovery_pick_retry, first.get());
+  CHECK(refused(discovery_pick_report_code(first.get(), 99), "code"));
+  succeeds(discovery_pick_report_code(first.get(), DISCOVERY_RESOURCE_EXHAUSTED));
+  const auto second = own(discovery_pick_free, discovery_pick_retry, first.get(), nullptr);
   CHECK(std::string(discovery_pick_instance(first.get())->id) != discovery_pick_instance(second.get())->id);
   discovery_pick* third = nullptr;
-  CHECK(discovery_pick_retry(first.get(), &third) == DISCOVERY_FAILED_PRECONDITION);
-  CHECK(discovery_pick_retry(second.get(), &third) == DISCOVERY_UNAVAILABLE);
+  CHECK(discovery_pick_retry(first.get(), nullptr, &third) == DISCOVERY_FAILED_PRECONDITION);
+  CHECK(discovery_pick_retry(second.get(), nullptr, &third) == DISCOVERY_UNAVAILABLE);
+  discovery_resolver* const resolvers[] = {resolver.get(), nullptr};
+  const auto text = own(discovery_text_free, discovery_agent_metrics, agents.agent, resolvers, nullptr);
+  CHECK_THAT(text.get(), Catch::Contains("discovery_resolver_retries{resolver=\"web\"} 1\n"));
 }
 
 TEST_CASE("a transaction applies all operations or none") {
@@ -378,7 +383,7 @@ TEST_CASE("a leader makes fenced writes during its term, which the metrics count
   CHECK(job.fence > 0);
   CHECK(job.after_term == DISCOVERY_CANCELLED);
   CHECK(discovery_kv_commit(agents.agent, job.txn.get(), nullptr, nullptr) == DISCOVERY_CONFLICT);
-  const auto text = own(discovery_text_free, discovery_agent_metrics, agents.agent, nullptr);
+  const auto text = own(discovery_text_free, discovery_agent_metrics, agents.agent, nullptr, nullptr);
   CHECK_THAT(text.get(), Catch::Contains("discovery_agent_state_changes{kind=\"term_ended\"} 1\n"));
 }
 
