@@ -24,9 +24,9 @@ discovery_module(agent/health DEPENDS base dial env http1 model tls)
 discovery_module(agent/remote BACKEND DEPENDS base codec dial env http1 model tls)
 
 discovery_module(sdk/api BACKEND DEPENDS balance base dial env health http1 metrics model remote stack tls)
-discovery_module(sdk/recipes BACKEND DEPENDS api balance base env http1 model remote)
+discovery_module(sdk/recipes BACKEND DEPENDS api balance base codec env http1 model remote)
 discovery_module(sdk/resolver DEPENDS balance base env)
-discovery_module(sdk/c_api DEPENDS api balance base resolver)
+discovery_module(sdk/c_api DEPENDS api balance base metrics recipes resolver)
 
 discovery_module(frontend/dns NAME dns_wire FILES domain_name wire DEPENDS base)
 discovery_module(sdk/backends/driver BACKEND DEPENDS api base codec env metrics model remote)
@@ -102,7 +102,8 @@ discovery_module(frontend/proxy BACKEND DEPENDS balance base codec dial env hcl 
 discovery_module(node BACKEND DEPENDS audit auth base ca client cloud codec config diagnosis dial dns env gossip grpc hcl health http http1 http2
                  local logfile metrics model nettle peering probes proxycfg raft rpc rules server stack tls)
 
-# A separate object, so that only hosts that use the simulator link it.
-set_source_files_properties(sdk/embedded/simulation.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+# Separate objects, so that only hosts that use the simulator link them.
+set_source_files_properties(sdk/embedded/fixture.cc sdk/embedded/sim_scheduler.cc sdk/embedded/simulation.cc
+                            PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 discovery_module(sdk/embedded BACKEND DEPENDS api audit base cloud config dial env filter health local metrics model node probes proxy proxycfg
                  raft remote rpc sim stack tls)

@@ -70,6 +70,7 @@ class DISCOVERY_EXPORT Agent {
   /// finish, and watches end with kCancelled. A service whose Registration still exists stays on a remote
   /// agent until its lease expires. Blocks for at most two seconds, and until any running CallCheck returns;
   /// does not block on the agent's own thread. Does nothing in the child of a fork.
+  /// AgentOptions::observer gets up to another kStopGrace for the remaining changes.
   ~Agent();
   Agent(const Agent&) = delete;
   Agent& operator=(const Agent&) = delete;
@@ -80,13 +81,13 @@ class DISCOVERY_EXPORT Agent {
 
   /// Opens a session for holding locks. Fails with kInvalidArgument (the TTL), kUnavailable or
   /// kUnknownOutcome.
-  Async<Session> open_session(SessionSpec spec = {}, const Call& call = {});
+  Async<Session> open_session(SessionSpec spec = {}, const Call& call = {}) const;
 
   /// Joins the service mesh as `service`, which needs service:write. Completes when the certificate, the
   /// roots and the intentions are known. It registers nothing. With Call::timeout it retries that long, and
   /// then fails with the cause. kPermissionDenied, kUnauthenticated, kUnavailable; kInvalidArgument: the
   /// name, or Call::datacenter is set. kFailedPrecondition: a client has a token, but no AgentOptions::acl.
-  Async<Mesh> join_mesh(std::string service, const Call& call = {});
+  Async<Mesh> join_mesh(std::string service, const Call& call = {}) const;
 
   /// Succeeds if the cluster has a leader and, for a client or server, the node and its services are in the
   /// catalog. A server must also have caught up and have its vote. With Call::timeout it waits for that;
@@ -100,13 +101,13 @@ class DISCOVERY_EXPORT Agent {
   Watch<ClusterView> watch_cluster() const;
 
   /// The datacenter's state as a Consul snapshot archive. Needs a management token.
-  Async<std::string> save_snapshot(const Call& call = {});
+  Async<std::string> save_snapshot(const Call& call = {}) const;
   /// Replaces the datacenter's whole state. Needs a management token. A damaged archive changes nothing.
-  Async<Unit> restore_snapshot(std::string archive, const Call& call = {});
+  Async<Unit> restore_snapshot(std::string archive, const Call& call = {}) const;
 
   /// Calls the HTTP API, in any mode and without a listener. Every HTTP status is a successful result.
   /// kInvalidArgument: the method or path is malformed.
-  Async<ApiResponse> request(ApiRequest request, const Call& call = {});
+  Async<ApiResponse> request(ApiRequest request, const Call& call = {}) const;
 
   /// `operation`, stopped after `timeout` by this agent's clock. For those that take no Call, such as
   /// Watch::next(). A wait then fails with kDeadlineExceeded, and a write with kUnknownOutcome.
@@ -143,7 +144,7 @@ class DISCOVERY_EXPORT Agent {
   /// The name of the node that this agent registers services on. In remote mode, fails with kUnavailable
   /// until the remote agent has been reached.
   Async<std::string> node() const;
-  /// The agent's current metrics. In remote mode they cover only its connections.
+  /// The agent's current metrics. In remote mode they cover its connections and state changes.
   Async<std::vector<Metric>> metrics() const;
   /// The addresses of the HTTP and DNS listeners, such as "127.0.0.1:8500"; empty if there is none.
   const std::string& http_address() const noexcept;

@@ -3,6 +3,7 @@
 #include <exception>
 #include <string>
 
+#include "lib/agent/remote/answer_files.h"
 #include "lib/sdk/api/direct_backend.h"
 #include "lib/sdk/api/mode_stack.h"
 
@@ -21,6 +22,13 @@ class LoopExecutor final : public Executor {
   bool running_in_this_thread() const noexcept override {
     const auto core = core_.lock();
     return core && core->on_loop();
+  }
+  Status may_wait() override {
+    const auto core = core_.lock();
+    const auto simulator = core ? core->simulator() : nullptr;
+    if (!simulator || !simulator->allows_blocking()) return Executor::may_wait();
+    Simulator::awaiting() = simulator.get();
+    return {};
   }
 
  private:
@@ -64,9 +72,11 @@ AgentCore::AgentCore(std::shared_ptr<Executor> host) : host_(std::move(host)) {}
 
 AgentCore::~AgentCore() = default;
 
-std::shared_ptr<AgentCore> AgentCore::create(std::shared_ptr<Executor> host) {
+std::shared_ptr<AgentCore> AgentCore::create(std::shared_ptr<Executor> host,
+                                             std::shared_ptr<Observer> observer) {
   std::shared_ptr<AgentCore> core(new AgentCore(host));
   core->executor_ = host ? std::move(host) : std::make_shared<LoopExecutor>(core);
+  core->observer_ = std::move(observer);
   return core;
 }
 
@@ -92,6 +102,13 @@ FunctionChecks& AgentCore::function_checks() {
 Views* AgentCore::cluster_views() {
   if (!cluster_views_) cluster_views_ = ModeStack::of(parts_).make_views();
   return cluster_views_.get();
+}
+
+remote::AnswerFiles* AgentCore::saved_configs() {
+  if (saved_configs_) return saved_configs_.get();
+  if (const std::string views = ModeStack::of(parts_).views_directory(); !views.empty())
+    saved_configs_ = std::make_unique<remote::AnswerFiles>(*parts_.env, views + "/configs", remote::Limits());
+  return saved_configs_.get();
 }
 
 /// A task's turn may come after the stop's, because the loop does not order posts of different threads.
@@ -123,6 +140,7 @@ void AgentCore::detach() {
   }
   delayed_.reset();  // a task may be the last owner of an attached object
   cluster_views_.reset();
+  saved_configs_.reset();
   std::deque<Task> dropped;  // not under the lock: who waits is told, and may ask again
   {
     const std::lock_guard lock(mutex_);

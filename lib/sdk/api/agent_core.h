@@ -25,12 +25,18 @@
 #include "lib/foundation/base/exiting.h"
 #include "lib/foundation/base/fork_mark.h"
 #include "lib/foundation/base/retry.h"
+#include "lib/foundation/base/state_tracker.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/loop_tasks.h"
 #include "lib/sdk/api/function_checks.h"
 #include "lib/sdk/api/host_callback.h"
 #include "lib/sdk/api/service_owners.h"
+#include "lib/sdk/api/simulator.h"
 #include "lib/sdk/api/views.h"
+
+namespace discovery::remote {
+class AnswerFiles;
+}  // namespace discovery::remote
 
 namespace discovery::api {
 
@@ -227,7 +233,8 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   using Parts = node::Parts;
 
   /// Completions run on `host`; without one, on the loop.
-  static std::shared_ptr<AgentCore> create(std::shared_ptr<Executor> host);
+  static std::shared_ptr<AgentCore> create(std::shared_ptr<Executor> host,
+                                           std::shared_ptr<Observer> observer = nullptr);
   ~AgentCore();
 
   /// The agent is there. Threads: the loop's.
@@ -266,6 +273,11 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   bool is_writing() const noexcept { return in_process_ && writes_ > 0; }
   /// Null unless a URL has selected a backend other than Consul's API. Threads: any may test it.
   DirectBackend* direct() const noexcept { return direct_; }
+  /// Receives state changes without blocking; null unless this belongs to an Agent. Threads: any.
+  const std::shared_ptr<Observer>& observer() const noexcept { return observer_; }
+  /// Null outside of a testing::Simulation, which sets it before there are handles. Threads: any.
+  std::shared_ptr<Simulator> simulator() const noexcept { return simulator_.lock(); }
+  void set_simulator(std::weak_ptr<Simulator> simulator) noexcept { simulator_ = std::move(simulator); }
   /// Where callbacks run. Threads: any.
   const std::shared_ptr<Executor>& executor() const noexcept { return executor_; }
 
@@ -274,6 +286,8 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   FunctionChecks& function_checks();
   /// Null unless the agent is a client or a server of a cluster. Threads: the loop's.
   Views* cluster_views();
+  /// The last valid configurations; null if views are not saved. Threads: the loop's.
+  remote::AnswerFiles* saved_configs();
   void add(Attached& attached) { attached_.insert(&attached); }
   void remove(Attached& attached) { attached_.erase(&attached); }
   void announce_settings() {
@@ -292,6 +306,7 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
     std::stop_source stop;
     auto begin = [core = shared_from_this(), call, kind, stop,
                   work = std::move(work)](typename Async<T>::Callback done) mutable {
+      const SimulatedWait wait(done);
       if (call.stop.stop_requested() || stop.stop_requested())
         return done(Status(Code::kCancelled, "the call was cancelled"));
       core->begin<T>(call, kind, std::move(stop), std::move(work),
@@ -333,6 +348,8 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   mutable std::atomic<int> writes_ = 0;
   const std::shared_ptr<Executor> host_;
   std::shared_ptr<Executor> executor_;
+  std::shared_ptr<Observer> observer_;
+  std::weak_ptr<Simulator> simulator_;
   bool defers_completions_ = false;
   mutable bool in_callback_ = false;
   bool in_process_ = true;                                // as attach() has said, before there were handles
@@ -344,8 +361,9 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   std::deque<Task> tasks_;                                ///< the loop has a turn for each
   mutable std::deque<UniqueFunction<void()>> callbacks_;  ///< likewise
   Parts parts_;
-  std::unique_ptr<FunctionChecks> function_checks_;  // made when there is one
-  std::unique_ptr<Views> cluster_views_;             // likewise
+  std::unique_ptr<FunctionChecks> function_checks_;     // made when there is one
+  std::unique_ptr<Views> cluster_views_;                // likewise
+  std::unique_ptr<remote::AnswerFiles> saved_configs_;  // likewise
   std::set<Attached*> attached_;
   base::RetryState watch_errors_;
   std::optional<env::DelayedTasks> delayed_;

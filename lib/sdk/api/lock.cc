@@ -121,12 +121,12 @@ Watch<std::optional<Leader>> watch_leader(const std::shared_ptr<api::AgentCore>&
                                           Read read) {
   using Seen = std::optional<Leader>;
   if (api::DirectBackend* const direct = core->direct()) {
-    return api::make_direct_watch<Seen>(core, [=](api::ViewCallback<Seen> callback) {
+    return api::make_direct_watch<Seen>(core, key, [=](api::ViewCallback<Seen> callback) {
       return direct->watch_leader(key, read, std::move(callback));
     });
   }
-  return api::make_watch<Seen>(core, model::GetKey{std::move(key)}, api::to_model(std::move(read)),
-                               to_leader);
+  const model::GetKey query{std::move(key)};
+  return api::make_watch<Seen>(core, query.key, query, api::to_model(std::move(read)), to_leader);
 }
 
 }  // namespace
@@ -152,25 +152,25 @@ Async<Held> Held::hold(Async<std::shared_ptr<api::HeldLock>> acquired) {
 
 Lock::Lock(Session session, std::string key, std::string value)
     : session_(std::move(session)), key_(std::move(key)), value_(std::move(value)) {}
-Async<Held> Lock::acquire(const Call& call) {
+Async<Held> Lock::acquire(const Call& call) const {
   return Held::hold(api::acquire_lock(session_.session_, key_, value_, true, call));
 }
-Async<Held> Lock::try_acquire(const Call& call) {
+Async<Held> Lock::try_acquire(const Call& call) const {
   return Held::hold(api::acquire_lock(session_.session_, key_, value_, false, call));
 }
 
 Semaphore::Semaphore(Session session, std::string prefix, unsigned permits)
     : session_(std::move(session)), prefix_(std::move(prefix)), permits_(permits) {}
-Async<Held> Semaphore::acquire(const Call& call) {
+Async<Held> Semaphore::acquire(const Call& call) const {
   return Held::hold(api::acquire_permit(session_.session_, prefix_, permits_, true, call));
 }
-Async<Held> Semaphore::try_acquire(const Call& call) {
+Async<Held> Semaphore::try_acquire(const Call& call) const {
   return Held::hold(api::acquire_permit(session_.session_, prefix_, permits_, false, call));
 }
 
 LeaderElection::LeaderElection(Session session, std::string key, std::string value)
     : session_(std::move(session)), key_(std::move(key)), value_(std::move(value)) {}
-Async<Held> LeaderElection::campaign(const Call& call) {
+Async<Held> LeaderElection::campaign(const Call& call) const {
   return Held::hold(api::acquire_lock(session_.session_, key_, value_, true, call));
 }
 Watch<std::optional<Leader>> LeaderElection::leader() const {

@@ -88,7 +88,10 @@ void SessionKeeper::on_answer(const model::Answer& answer) {
 }
 
 void SessionKeeper::renew_in(Duration delay) {
-  expiry_->start(std::max(state_->deadline() - now(), Duration::zero()), [this] { lose(); });
+  expiry_->start(std::max(state_->deadline() - now(), Duration::zero()), [this] {
+    tracker_.note({Code::kDeadlineExceeded, "the session was not renewed in time"});
+    lose();
+  });
   renewal_->start(delay, [this] { renew(); });
 }
 
@@ -100,6 +103,7 @@ void SessionKeeper::renew() {
       ->renew_session(state_->id(),
                       {.token = scope_.token, .datacenter = scope_.datacenter, .timeout = ttl_ / kRenewals})
       .then(lifetime_.guard([this, begun](const Result<model::SessionPtr>& renewed) {
+        tracker_.note(renewed.status());
         if (renewed.ok()) {
           retry_.note_success();
           state_->set_deadline(std::max(state_->deadline(), begun + ttl_));
@@ -207,7 +211,7 @@ Session::Session(std::shared_ptr<api::OpenSession> session) : session_(std::move
 const std::string& Session::id() const noexcept { return session_->state()->id(); }
 bool Session::alive() const noexcept { return session_->state()->alive(); }
 std::stop_token Session::lost() const noexcept { return session_->state()->lost(); }
-Async<Unit> Session::close() { return close({}); }
-Async<Unit> Session::close(const Call& call) { return session_->close(call); }
+Async<Unit> Session::close() const { return close({}); }
+Async<Unit> Session::close(const Call& call) const { return session_->close(call); }
 
 }  // namespace discovery::inline v0

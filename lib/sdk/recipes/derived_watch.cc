@@ -23,6 +23,9 @@ DerivedWatch::DerivedWatch(std::shared_ptr<api::AgentCore> core, Rule rule)
       type_(std::move(rule.type)),
       needs_node_(rule.needs_node),
       must_be_whole_(std::move(rule.must_be_whole)),
+      config_(std::move(rule.config)),
+      tracker_(
+          base::StateTracker::watch(config_ ? core_->observer() : nullptr, config_ ? config_->keys.key : "")),
       channel_(make_channel(*core_, type_)),
       derive_(std::move(rule.derive)) {}
 
@@ -83,6 +86,11 @@ void DerivedWatch::end() {
 }
 
 void DerivedWatch::take(Result<View<void>> input) {
+  if (input.ok()) {
+    if (!input->meta.live && input->value == stale_input_) return;  // it was offered ahead of its error
+    stale_input_ = input->meta.live ? nullptr : input->value;
+    after_restore_.reset();
+  }
   input_error_ = input.status();
   if (input.ok()) input_ = *std::move(input);
   advance();
@@ -94,6 +102,7 @@ void DerivedWatch::advance() {
     core_->remove(*this);
     return workers_.reset();
   }
+  if (!input_) input_ = std::exchange(after_restore_, std::nullopt);
   if (input_ && input_->meta.filtered_by_acls && !must_be_whole_.empty()) {
     show(input_->meta, Status(Code::kPermissionDenied, "the token may not read all of " + must_be_whole_));
     input_.reset();
@@ -101,6 +110,7 @@ void DerivedWatch::advance() {
   }
   if (!input_) {
     if (input_error_.ok()) return;
+    forget_if_withdrawn(input_error_);
     failing_ = true;
     return channel_->fail(std::exchange(input_error_, {}));
   }
@@ -126,9 +136,10 @@ void DerivedWatch::advance() {
           *derived = base::thrown_by("computing a view");
         }
       },
-      [self, derived, meta = input_->meta] {
+      [self, derived, input = *input_] {
         self->busy_ = false;
-        if (!self->stopped_ && derived->status().code() != Code::kCancelled) self->show(meta, *derived);
+        if (!self->stopped_ && derived->status().code() != Code::kCancelled)
+          self->on_derived(input, *derived);
         self->advance();
       });
   if (!started.ok()) {
@@ -137,6 +148,36 @@ void DerivedWatch::advance() {
   }
   busy_ = true;
   last_input_ = std::exchange(input_, std::nullopt);
+}
+
+void DerivedWatch::on_derived(const View<void>& input, const Result<detail::AnyValue>& derived) {
+  if (config_ && derived.ok()) {
+    last_valid_ = input;
+    if (input.meta.live) last_valid_->meta.as_of = core_->parts().env->clock().wall();
+  }
+  if (last_valid_) config_->save(*core_, *last_valid_);  // also if it is unchanged: the token may be new
+  // Only in place of a saved view, so that its rules for revoked and expired tokens apply.
+  if (config_ && !shown_.value && !input.meta.live && derived.status().code() == Code::kInvalidArgument &&
+      !std::exchange(tried_restore_, true))
+    return restore(input);
+  show(input.meta, derived);
+}
+
+void DerivedWatch::forget_if_withdrawn(const Status& failure) {
+  const Code code = failure.code();
+  if (code != Code::kNotFound && code != Code::kPermissionDenied && code != Code::kUnauthenticated) return;
+  last_valid_.reset();
+  if (config_) config_->remove(*core_);
+}
+
+void DerivedWatch::restore(const View<void>& invalid) {
+  busy_ = true;
+  config_->load(*core_, [self = shared_from_this(), invalid](std::optional<View<void>> saved) {
+    self->busy_ = false;
+    self->after_restore_ = self->input_.value_or(invalid);
+    self->input_ = std::move(saved);
+    self->advance();
+  });
 }
 
 void DerivedWatch::follow_node() {
@@ -159,6 +200,8 @@ void DerivedWatch::advance_later() {
 }
 
 void DerivedWatch::show(const Meta& meta, const Result<detail::AnyValue>& derived) {
+  tracker_.note(derived.status());
+  forget_if_withdrawn(derived.status());
   const bool was_failing = std::exchange(failing_, !derived.ok());
   if (derived.ok()) {
     const bool changed = *derived != shown_.value || meta.live != shown_.meta.live || was_failing;
