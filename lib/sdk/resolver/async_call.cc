@@ -110,7 +110,10 @@ struct Resolver::AsyncCall : std::enable_shared_from_this<AsyncCall> {
     wait->end_on({routing.stop, stop_attempts.get_token()});
     first.then([self, wait](const Result<View<Instances>>& view) {
       self->owner->note_first(view);
-      if (wait->take()) self->next();
+      if (!wait->take()) return;
+      // An observer that blocks must not stall the agent's renewals and watches.
+      const auto proceed = [self] { self->next(); };
+      if (!self->owner->options.observer || !set_timer(*self->owner->timers, {}, proceed, {})) proceed();
     });
     if (const Duration left = state.plan().left(owner->now()); left > Duration::zero())
       wait->end_after(*owner->timers, left);

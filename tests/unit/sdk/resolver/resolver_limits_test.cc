@@ -51,6 +51,28 @@ TEST_CASE("a callback cannot wait for the first view", "[resolver]") {
   CHECK(result.get() == Code::kFailedPrecondition);
 }
 
+TEST_CASE("an observer that blocks in the first call does not stall the agent", "[resolver]") {
+  struct Blocking : Observer {
+    void attempt_started(CallAttempt& /*attempt*/) override {
+      answered = agent->node().future().wait_for(20s) == std::future_status::ready;
+    }
+    const Agent* agent = nullptr;
+    bool answered = false;
+  };
+  const auto observer = std::make_shared<Blocking>();
+  std::promise<void> ended;
+  std::optional<Resolver> resolver;
+  const auto agent = *Agent::start();
+  const auto registration = agent->registry().add({.name = "web"}).get();
+  observer->agent = agent.get();
+  agent->node().then([&](const auto&) {  // on the agent's thread, so that the first view is still missing
+    resolver.emplace(agent->registry().watch("web"), nullptr, ResolverOptions{.observer = observer});
+    resolver->call_async(succeed).then([&](const auto&) { ended.set_value(); });
+  });
+  ended.get_future().wait();
+  CHECK(observer->answered);
+}
+
 struct Detached {
   // NOLINTNEXTLINE(readability-identifier-naming): the language requires this name
   struct promise_type {
