@@ -52,7 +52,7 @@ struct ApiResponse {
 
 /// A running agent. Several can run in one process, and they share nothing. An agent sets no signal handlers,
 /// changes no global state, writes only to its data directory, and never ends the process. It reads the
-/// process environment only for a provider entry in AgentOptions::join and for a kubernetes URL.
+/// process environment only for cloud auto-join, backups to S3 and a kubernetes URL.
 ///
 /// Threads: any thread may start or destroy it, and its handles are thread-safe. Callbacks run on
 /// Environment::executor or, without one, on the agent's own thread, where they must not block.
@@ -86,7 +86,7 @@ class DISCOVERY_EXPORT Agent {
   /// Joins the service mesh as `service`, which needs service:write. Completes when the certificate, the
   /// roots and the intentions are known. It registers nothing. With Call::timeout it retries that long, and
   /// then fails with the cause. kPermissionDenied, kUnauthenticated, kUnavailable; kInvalidArgument: the
-  /// name, or Call::datacenter is set. kFailedPrecondition: a client has a token, but no AgentOptions::acl.
+  /// name, or Call::datacenter is set.
   Async<Mesh> join_mesh(std::string service, const Call& call = {}) const;
 
   /// Succeeds if the cluster has a leader and, for a client or server, the node and its services are in the

@@ -6,7 +6,6 @@
 #include <cstdint>
 #include <string>
 
-#include <discovery/export.h>
 #include <discovery/retry.h>
 #include <discovery/status.h>
 
@@ -35,7 +34,7 @@ struct StateChange {
 /// Override the functions that you need. Exceptions are ignored, and no lock of the library is held.
 ///
 /// Threads: the functions may run on several threads at once.
-class DISCOVERY_EXPORT Observer {
+class Observer {
  public:
   virtual ~Observer() = default;
 
