@@ -354,11 +354,14 @@ def check_cached_tokens():
         expect(f"a {kind} that takes a check away", client.ask("PUT", f"agent/{kind}/register", body, secret).status, 403)
     _, secret = cached_token()
     server.process.kill()
-    for path in "service/register?replace-existing-checks", "check/deregister/failing":
+    service = "service", {"Name": "web", "Check": failing}
+    check = "check", {"Name": "failing", "ServiceID": "web", "TTL": "1h"}
+    replacing = "service/register?replace-existing-checks"
+    for path, (kind, body) in (replacing, service), (replacing, check), ("check/deregister/failing", service):
         with concurrent.futures.ThreadPoolExecutor() as pool:
             late = pool.submit(client.ask, "PUT", f"agent/{path}", {"Name": "web"}, secret)
             concurrent.futures.wait([late], 0.7)
-            client.write("agent/service/register", {"Name": "web", "Check": failing}, token=secret)
+            client.write(f"agent/{kind}/register", body, token=secret)
         expect(f"{path} does not undo a later registration", list(client.ask("GET", "agent/checks").value), ["failing"])
     with concurrent.futures.ThreadPoolExecutor() as pool:
         late = pool.submit(client.ask, "PUT", "agent/service/register?replace-existing-checks", {"Name": "web"}, secret)

@@ -71,20 +71,45 @@ Async<T> as_caller(const Callers& callers, const Call& call, Next next,
                                    });
 }
 
-/// For a change that may reach the catalog with another token than the caller's, so that the servers would
-/// not notice a revocation. Only a caller whom the token cache permits causes a lookup.
-Async<Unit> as_verified_caller(const Callers& callers, const Call& call,
-                               const std::function<Status(const Identity&)>& permit,
-                               const std::function<Async<Unit>()>& change) {
-  const auto if_permitted = [&permit](std::function<Async<Unit>()> next) {
-    return [permit, next = std::move(next)](const Identity& who) {
-      const Status status = permit(who);
-      return status.ok() ? next() : Async<Unit>(status);
-    };
+/// The permission that a write needs from one token.
+struct Requirement {
+  Call call;
+  std::function<Status(const Identity&)> permit;
+  /// Asks the servers instead of the token cache. For a change that may reach the catalog with another token,
+  /// so that the servers would not notice a revocation.
+  bool verify = false;
+  Identity who{};  ///< from the latest lookup
+};
+using Requirements = std::shared_ptr<std::vector<Requirement>>;
+
+/// Checks the requirements from `at` on: all by the token cache, or those to verify with the servers.
+Async<Unit> authorize(const Callers& callers, const Requirements& all, bool verifying, std::size_t at = 0) {
+  while (at < all->size() && verifying && !(*all)[at].verify) ++at;
+  if (at == all->size()) return Unit{};
+  const auto check = [&callers, all, verifying, at](const Identity& who) {
+    (*all)[at].who = who;
+    const Status status = (*all)[at].permit(who);
+    return status.ok() ? authorize(callers, all, verifying, at + 1) : Async<Unit>(status);
   };
-  return as_caller<Unit>(callers, call, if_permitted([&callers, call, last = if_permitted(change)] {
-                           return as_caller<Unit>(callers, call, last, Consistency::kConsistent);
-                         }));
+  return as_caller<Unit>(callers, (*all)[at].call, check,
+                         verifying ? Consistency::kConsistent : Consistency::kDefault);
+}
+
+/// Only a caller whom the token cache permits causes a verification, or takes a place in the queue.
+Async<Unit> as_writer(const Callers& callers, WriteQueue& queue, std::vector<Requirement> requirements,
+                      WriteQueue::Change change) {
+  const auto all = std::make_shared<std::vector<Requirement>>(std::move(requirements));
+  // An earlier write may have given the ID to another service meanwhile.
+  auto if_permitted = [all, change = std::move(change)]() -> Async<Unit> {
+    for (const Requirement& each : *all) {
+      if (Status status = each.permit(each.who); !status.ok()) return status;
+    }
+    return change();
+  };
+  return base::and_then_at_once<Unit>(authorize(callers, all, false),
+                                      [&callers, &queue, all, next = std::move(if_permitted)](Unit) mutable {
+                                        return queue.add(authorize(callers, all, true), std::move(next));
+                                      });
 }
 
 std::string id_of(const model::ServiceSpec& spec) {
@@ -108,25 +133,6 @@ bool removes_checks(NodeAgent& agent, const model::ServiceSpec& spec) {
     std::erase(removed, check);
   }
   return !removed.empty();
-}
-
-Status overtaken_by_later_write() {
-  return {Code::kUnavailable, "a later request changed the registration while the token was being verified"};
-}
-
-/// Calls `next(spec)` if `permit(who, spec)` succeeds.
-template <class Permit, class Next>
-Async<Unit> as_registrant(const Callers& callers, const Call& call, NodeAgent& agent, model::ServiceSpec spec,
-                          const Permit& permit, const Next& next) {
-  if (removes_checks(agent, spec)) {
-    return as_verified_caller(
-        callers, call, [permit, spec](const Identity& who) { return permit(who, spec); },
-        [next, spec] { return next(spec); });
-  }
-  return as_caller<Unit>(callers, call, [permit, next, spec = std::move(spec)](const Identity& who) mutable {
-    const Status status = permit(who, spec);
-    return status.ok() ? next(std::move(spec)) : Async<Unit>(status);
-  });
 }
 
 }  // namespace
@@ -180,46 +186,33 @@ Status GuardedAgent::may_use_check(const Identity& who, Access wanted, const std
                                      : who.require(Resource::kService, wanted, check->service_name);
 }
 
-/// A sidecar is a service like any other, but may bring a token of its own.
-Async<Unit> GuardedAgent::may_register_sidecar(model::ServiceSpec parent, Call call) {
-  if (parent.service.id.empty()) parent.service.id = parent.service.name;
-  if (!parent.sidecar->token.empty()) call.token = parent.sidecar->token;
-  return as_registrant(callers_, call, agent_, expand_sidecar(parent),
-                       std::bind_front(&GuardedAgent::may_register, this),
-                       [](const model::ServiceSpec&) { return Async<Unit>(Unit{}); });
-}
-
 Async<Unit> GuardedAgent::register_service(model::ServiceSpec spec, Call call) {
   if (spec.token.empty()) spec.token = call.token;  // the catalog is told in the caller's name
-  std::vector<std::string> subjects{"service " + id_of(spec)};
-  for (std::size_t at = 0; at < spec.checks.size(); ++at)
-    subjects.push_back("check " + check_id_of(spec, at));
-  const auto apply = [this, call, ticket = std::make_shared<WriteOrder::Ticket>(order_, subjects)](
-                         model::ServiceSpec permitted) -> Async<Unit> {
-    if (ticket->overtaken() && (permitted.replace_existing_checks || removes_checks(agent_, permitted)))
-      return overtaken_by_later_write();
-    ticket->note_applied();
-    return agent_.register_service(std::move(permitted), call);
+  std::vector<Requirement> requirements;
+  const auto require = [&](const std::shared_ptr<model::ServiceSpec>& service) {
+    requirements.push_back({call,
+                            [this, service](const Identity& who) { return may_register(who, *service); },
+                            removes_checks(agent_, *service)});
   };
-  const auto add = [this, call, apply](model::ServiceSpec permitted) {
-    if (!permitted.sidecar) return apply(std::move(permitted));
-    Async<Unit> sidecar = may_register_sidecar(permitted, call);
-    return base::and_then_at_once<Unit>(
-        std::move(sidecar),
-        [apply, permitted = std::move(permitted)](Unit) mutable { return apply(std::move(permitted)); });
-  };
-  return as_registrant(callers_, call, agent_, std::move(spec),
-                       std::bind_front(&GuardedAgent::may_register, this), add);
+  const auto service = std::make_shared<model::ServiceSpec>(std::move(spec));
+  require(service);
+  // A sidecar is a service like any other, but may bring a token of its own.
+  if (service->sidecar) {
+    model::ServiceSpec parent = *service;
+    parent.service.id = id_of(parent);
+    require(std::make_shared<model::ServiceSpec>(expand_sidecar(parent)));
+    if (!service->sidecar->token.empty()) requirements.back().call.token = service->sidecar->token;
+  }
+  return as_writer(callers_, writes_, std::move(requirements),
+                   [this, service, call] { return agent_.register_service(std::move(*service), call); });
 }
 
 Async<Unit> GuardedAgent::deregister_service(std::string id, Call call) {
-  const auto ticket = std::make_shared<WriteOrder::Ticket>(order_, std::vector{"service " + id});
-  return as_caller<Unit>(callers_, call, [this, id, call, ticket](const Identity& who) -> Async<Unit> {
-    if (Status status = may_use_service(who, Access::kWrite, id, unknown_service); !status.ok())
-      return status;
-    ticket->note_applied();
-    return agent_.deregister_service(id, call);
-  });
+  const auto permit = [this, id](const Identity& who) {
+    return may_use_service(who, Access::kWrite, id, unknown_service);
+  };
+  return as_writer(callers_, writes_, {{call, permit}},
+                   [this, id, call] { return agent_.deregister_service(id, call); });
 }
 
 Async<Unit> GuardedAgent::register_check(model::CheckSpec spec, Call call) {
@@ -232,36 +225,21 @@ Async<Unit> GuardedAgent::register_check(model::CheckSpec spec, Call call) {
                               : may_use_service(who, Access::kWrite, service, unknown_service_of_check);
     return status.ok() ? may_use_check(who, Access::kWrite, id, true) : status;
   };
-  const auto ticket = std::make_shared<WriteOrder::Ticket>(order_, std::vector{"check " + id});
-  const auto apply = [this, spec = std::move(spec), call, ticket, moves]() -> Async<Unit> {
-    if (moves && ticket->overtaken()) return overtaken_by_later_write();
-    ticket->note_applied();
-    return agent_.register_check(spec, call);
-  };
-  if (moves) return as_verified_caller(callers_, call, permit, apply);
-  return as_caller<Unit>(callers_, call, [permit, apply](const Identity& who) {
-    const Status status = permit(who);
-    return status.ok() ? apply() : Async<Unit>(status);
-  });
+  return as_writer(callers_, writes_, {{call, permit, moves}},
+                   [this, spec = std::move(spec), call] { return agent_.register_check(spec, call); });
 }
 
 Async<Unit> GuardedAgent::deregister_check(std::string id, Call call) {
-  const auto ticket = std::make_shared<WriteOrder::Ticket>(order_, std::vector{"check " + id});
-  return as_verified_caller(
-      callers_, call, [this, id](const Identity& who) { return may_use_check(who, Access::kWrite, id); },
-      [this, id, call, ticket]() -> Async<Unit> {
-        if (ticket->overtaken()) return overtaken_by_later_write();
-        ticket->note_applied();
-        return agent_.deregister_check(id, call);
-      });
+  const auto permit = [this, id](const Identity& who) { return may_use_check(who, Access::kWrite, id); };
+  return as_writer(callers_, writes_, {{call, permit, /*verify=*/true}},
+                   [this, id, call] { return agent_.deregister_check(id, call); });
 }
 
 Async<Unit> GuardedAgent::update_check(std::string id, std::string status, std::string output, Call call) {
-  return as_caller<Unit>(callers_, call,
-                         [this, id, status, output, call](const Identity& who) -> Async<Unit> {
-                           const Status may = may_use_check(who, Access::kWrite, id);
-                           return may.ok() ? agent_.update_check(id, status, output, call) : Async<Unit>(may);
-                         });
+  const auto permit = [this, id](const Identity& who) { return may_use_check(who, Access::kWrite, id); };
+  return as_writer(callers_, writes_, {{call, permit}}, [this, id, status, output, call] {
+    return agent_.update_check(id, status, output, call);
+  });
 }
 
 Async<std::vector<model::AgentService>> GuardedAgent::services(std::string filter, Call call) {
@@ -300,17 +278,21 @@ Async<std::vector<model::CheckPtr>> GuardedAgent::checks(std::string filter, Cal
 
 Async<Unit> GuardedAgent::set_service_maintenance(std::string id, bool enable, std::string reason,
                                                   Call call) {
-  return as_verified_caller(
-      callers_, call,
-      [this, id](const Identity& who) { return may_use_service(who, Access::kWrite, id, unknown_service); },
-      [this, id, enable, reason, call] { return agent_.set_service_maintenance(id, enable, reason, call); });
+  const auto permit = [this, id](const Identity& who) {
+    return may_use_service(who, Access::kWrite, id, unknown_service);
+  };
+  return as_writer(callers_, writes_, {{call, permit, /*verify=*/true}}, [this, id, enable, reason, call] {
+    return agent_.set_service_maintenance(id, enable, reason, call);
+  });
 }
 
 Async<Unit> GuardedAgent::set_node_maintenance(bool enable, std::string reason, Call call) {
-  return as_verified_caller(
-      callers_, call,
-      [this](const Identity& who) { return who.require(Resource::kNode, Access::kWrite, node_); },
-      [this, enable, reason, call] { return agent_.set_node_maintenance(enable, reason, call); });
+  const auto permit = [this](const Identity& who) {
+    return who.require(Resource::kNode, Access::kWrite, node_);
+  };
+  return as_writer(callers_, writes_, {{call, permit, /*verify=*/true}}, [this, enable, reason, call] {
+    return agent_.set_node_maintenance(enable, reason, call);
+  });
 }
 
 Async<model::CheckHistory> GuardedAgent::check_history(std::string id, Call call) {

@@ -7,7 +7,7 @@
 
 #include <discovery/async.h>
 
-#include "lib/agent/local/write_order.h"
+#include "lib/agent/local/write_queue.h"
 #include "lib/model/acl/identity.h"
 #include "lib/model/agent/check_spec.h"
 #include "lib/model/agent/event.h"
@@ -60,13 +60,12 @@ class GuardedAgent final : public model::LocalAgent {
                        bool registers = false);
   bool conceals(const acl::Identity& who, std::string_view service) const;
   Status may_register(const acl::Identity& who, const model::ServiceSpec& spec);
-  Async<Unit> may_register_sidecar(model::ServiceSpec parent, Call call);
 
   NodeAgent& agent_;
   const Callers callers_;
   const std::string node_;
   const bool conceal_;
-  WriteOrder order_;
+  WriteQueue writes_;
 };
 
 /// Events for those only who may fire or see them. Likewise.
