@@ -308,10 +308,11 @@ void ClusterMember::on_member(gossip::PoolKind pool, const gossip::Member& membe
     });
   }
   if (server_ != nullptr) server_->on_member(member.name);
-  if (log_ == nullptr || core().cluster_id() != 0 || core().log().identity().id == 0) return;
-  parts_.env.post(lifetime_.guard([this] {
-    if (pools_ != nullptr) announce_cluster(*pools_);
-  }));
+  if (log_ != nullptr && core().cluster_id() == 0 && core().log().identity().id != 0) {
+    parts_.env.post(lifetime_.guard([this] {
+      if (pools_ != nullptr) announce_cluster(*pools_);
+    }));
+  }
   begin_cluster();
 }
 
