@@ -29,7 +29,7 @@ void abbreviate_uuids(std::string& text, std::string_view prefix) {
 void hide_secrets(Event& event, bool succeeded) {
   model::Activity& activity = event.activity;
   for (std::string* name : {&activity.target, &event.datacenter, &event.permission})
-    abbreviate_uuids(*name, "token=");
+    for (const char* prefix : {"token=", "Token="}) abbreviate_uuids(*name, prefix);
   if (succeeded || activity.target.empty()) return;
   if (activity.may_name_secret) {
     activity.target = model::abbreviated(activity.target);

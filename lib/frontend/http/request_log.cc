@@ -126,8 +126,8 @@ class LoggedExchange final : public RelayedExchange {
             env::log_event(env_.log(), Level::kWarn, "agent.acl", "Permission denied",
                            {{"accessorID", accessor},
                             {"url", url()},
-                            {"denied_by", why},
-                            {"would_allow", acl::to_string(cure)}});
+                            {"denied_by", redacted(why, "/")},
+                            {"would_allow", redacted(acl::to_string(cure), "/")}});
           }
           self.release()->pass_on(std::move(response));
         });
