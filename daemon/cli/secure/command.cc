@@ -134,16 +134,20 @@ class Secure final : public Command {
     if (!client.ok()) return client.status();
     env::SystemRandom random;
     std::string last_node, last_accessor;
-    Status status = secure::add_agents(context, root, false, rest,
-                                       [&](const std::string& node, const std::string& datacenter) {
-                                         last_node = node;
-                                         last_accessor = env::random_uuid(random);
-                                         return create_client_token(*client, node, datacenter, last_accessor);
-                                       });
+    Status status = secure::add_agents(
+        context, root, false, rest, [&](const std::string& node, const std::string& datacenter) {
+          last_accessor = env::random_uuid(random);
+          Result<std::string> secret = create_client_token(*client, node, datacenter, last_accessor);
+          last_node = secret.ok() ? node : std::string();
+          return secret;
+        });
     // No file holds the secret of that token.
     if (std::error_code error; !status.ok() && !last_node.empty() &&
-                               !std::filesystem::exists(root + "/" + last_node, error) && !error)
-      (void)client->send({.method = "DELETE", .path = "/v1/acl/token/" + last_accessor});
+                               !std::filesystem::exists(root + "/" + last_node, error) && !error) {
+      const auto deleted = client->send({.method = "DELETE", .path = "/v1/acl/token/" + last_accessor});
+      if (!deleted.ok() || deleted->status != kOk)
+        warn(context, "could not delete the unused token " + last_accessor);
+    }
     return status;
   }
 
