@@ -70,7 +70,8 @@ struct ResolverOptions {
   /// that it has not tried, for its last attempt, and when the retry budget is empty. After five consecutive
   /// failures a source gets one call a second, until one succeeds.
   std::vector<std::function<View<Instances>()>> failover{};
-  /// Starts hedges, and asynchronous retries after a pause; null: threads of the resolver, started on demand.
+  /// Starts hedges, asynchronous retries after a pause and, with an observer, asynchronous calls that have
+  /// waited for the first view. Null: threads of the resolver, started on demand.
   std::shared_ptr<TimerClock> timers{};
   RetryPolicy retry{};
   std::shared_ptr<Observer> observer{};  ///< gets the attempts and the ejections
