@@ -3,10 +3,12 @@
 #include <unistd.h>
 
 #include <chrono>
+#include <future>
 #include <memory>
 #include <mutex>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "lib/sdk/c_api/call.h"
@@ -53,13 +55,22 @@ class CallbackLog final : public LogSink {
 
 }  // namespace discovery::c_api
 
-struct discovery_agent {  // NOLINT(readability-identifier-naming): a C type
+// NOLINTNEXTLINE(readability-identifier-naming): a C type
+struct discovery_agent : std::enable_shared_from_this<discovery_agent> {
   std::shared_ptr<discovery::c_api::CallbackLog> log;
+  std::promise<void> destroyed;  ///< never set: its future becomes ready after `agent` is destroyed
   std::unique_ptr<discovery::Agent> agent;
+  std::stop_source freed;
+  std::shared_ptr<discovery_agent> self;  ///< the host's reference
 };
 
 namespace discovery::c_api {
 namespace {
+
+bool& in_guarded_function() noexcept {
+  thread_local bool inside = false;
+  return inside;
+}
 
 bool read_tls_option(const Option& option, TlsOptions& tls) {
   return option.read("tls.ca_file", tls.ca_file) || option.read("tls.ca_path", tls.ca_path) ||
@@ -96,6 +107,17 @@ const char* find_variable(char* const* environment, const char* name) {
 
 Agent& agent_of(discovery_agent* agent) { return *required(agent, "agent")->agent; }
 
+AgentGuard::AgentGuard(discovery_agent* agent)
+    : handle_(required(agent, "agent")->weak_from_this()), freed_(agent->freed.get_token()) {}
+
+void AgentGuard::run(const std::function<void()>& function) const {
+  const std::shared_ptr<discovery_agent> handle = handle_.lock();
+  if (!handle || freed_.stop_requested()) return;
+  in_guarded_function() = true;
+  function();
+  in_guarded_function() = false;
+}
+
 }  // namespace discovery::c_api
 
 // Inside a namespace, the C functions would lose the visibility that c.h gives them.
@@ -117,10 +139,11 @@ discovery_code discovery_agent_start(const char* const* options, char* const* en
       const auto lookup = [&](const char* name) { return find_variable(environment, name); };
       settings = value_of(discovery::options_from_environment(lookup, std::move(settings)));
     }
-    auto handle = std::make_unique<discovery_agent>();
+    auto handle = std::make_shared<discovery_agent>();
     if (log != nullptr) handle->log = std::make_shared<CallbackLog>(log, user, level);
     handle->agent = value_of(discovery::Agent::start(settings, {.log = handle->log}));
-    return handle.release();
+    handle->self = handle;
+    return handle.get();
   });
 }
 
@@ -158,7 +181,12 @@ const char* discovery_agent_http_address(const discovery_agent* agent) {
 
 void discovery_agent_free(discovery_agent* agent) {
   if (agent == nullptr) return;
-  agent->agent.reset();
-  if (agent->log) agent->log->close();
-  delete agent;
+  const std::shared_ptr<CallbackLog> log = agent->log;
+  const std::future<void> destroyed = agent->destroyed.get_future();
+  agent->freed.request_stop();
+  std::exchange(agent->self, nullptr).reset();
+  // If a leader's function is running, the agent ends when that returns.
+  if (!CallbackScope::active() && !in_guarded_function())
+    destroyed.wait_for(2 * discovery::Agent::kStopGrace);
+  if (log) log->close();
 }

@@ -139,6 +139,8 @@ discovery_code discovery_txn_require_index(discovery_txn* txn, const char* key, 
 discovery_code discovery_txn_require_session(discovery_txn* txn, const char* key, const char* session) {
   return guarded([&] {
     const std::string holder = required(session, "session");
+    // An empty one would match a key that nobody holds.
+    if (holder.empty()) fail(discovery::Code::kInvalidArgument, "session must not be empty");
     required(txn, "txn")->operations.emplace_back(discovery::Require{required(key, "key"), holder});
   });
 }

@@ -1,6 +1,7 @@
 // The leader loop.
 
 #include <chrono>
+#include <functional>
 #include <stop_token>
 #include <utility>
 
@@ -13,6 +14,8 @@
 // NOLINTBEGIN(readability-identifier-naming): C types
 struct discovery_leadership {
   discovery::Leadership loop;
+  std::stop_token agent_freed;
+  std::stop_callback<std::function<void()>> on_agent_freed{agent_freed, [this] { loop.request_stop(); }};
 };
 
 struct discovery_term {
@@ -43,12 +46,14 @@ discovery_code discovery_lead(discovery_agent* agent, const char* key, const cha
   return create(out, [&] {
     discovery::LeaderOptions leader{.key = required(key, "key")};
     read_options(options, [&](const Option& option) { return read_leader_option(option, leader); });
-    const auto run = [function = required(work, "work"), user](const discovery::Term& term) {
+    const AgentGuard guard(agent);
+    const auto run = [function = required(work, "work"), user, guard](const discovery::Term& term) {
       discovery_term handle{term};
       const std::stop_callback on_end(term.stop(), [&handle] { discovery_call_cancel(&handle.call); });
-      call_host_blocking([&] { function(user, &handle); });
+      guard.run([&] { call_host_blocking([&] { function(user, &handle); }); });
     };
-    return new discovery_leadership{value_of(discovery::lead(agent_of(agent), std::move(leader), run))};
+    return new discovery_leadership{value_of(discovery::lead(agent_of(agent), std::move(leader), run)),
+                                    guard.freed()};
   });
 }
 
@@ -60,6 +65,7 @@ discovery_code discovery_leadership_wait(discovery_leadership* leadership, const
   return guarded([&] {
     const discovery::Call limits = begin_call(call);
     await_read(required(leadership, "leadership")->loop.finished(), limits);
+    if (leadership->agent_freed.stop_requested()) fail(discovery::Code::kCancelled, "the agent has stopped");
   });
 }
 

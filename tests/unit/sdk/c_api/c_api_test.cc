@@ -342,6 +342,7 @@ TEST_CASE("a transaction applies all operations or none") {
   succeeds(discovery_txn_put(txn.get(), "new", "a\0b", 3, nullptr));
   CHECK(refused(discovery_txn_put(txn.get(), "other", nullptr, 0, Strings{"token=x"}), "token"));
   CHECK(refused(discovery_txn_require_session(txn.get(), "other", nullptr), "session"));
+  CHECK(refused(discovery_txn_require_session(txn.get(), "other", ""), "session"));
   for (const discovery_code expected : {DISCOVERY_OK, DISCOVERY_CONFLICT}) {
     succeeds(discovery_kv_put(agents.agent, "old/key", nullptr, 0, nullptr, nullptr));
     CHECK(discovery_kv_commit(agents.agent, txn.get(), nullptr, nullptr) == expected);
@@ -385,6 +386,31 @@ TEST_CASE("a leader makes fenced writes during its term, which the metrics count
   CHECK(discovery_kv_commit(agents.agent, job.txn.get(), nullptr, nullptr) == DISCOVERY_CONFLICT);
   const auto text = own(discovery_text_free, discovery_agent_metrics, agents.agent, nullptr, nullptr);
   CHECK_THAT(text.get(), Catch::Contains("discovery_agent_state_changes{kind=\"term_ended\"} 1\n"));
+}
+
+TEST_CASE("an agent may be freed while a leader's function uses it") {
+  struct Job {
+    discovery_agent* agent = start({"mode=embedded"}).release();
+    bool frees_agent = false;
+    std::promise<void> started{}, freed{};
+    discovery_code last_write = DISCOVERY_INTERNAL;
+  } job{.frees_agent = GENERATE(false, true)};
+  const discovery_lead_fn work = [](void* user, const discovery_term* term) {
+    Job& self = *static_cast<Job*>(user);
+    self.started.set_value();
+    self.freed.get_future().wait();
+    if (self.frees_agent) discovery_agent_free(self.agent);
+    while (discovery_term_sleep(term, 60000) != 0) {
+    }
+    self.last_write = discovery_kv_put(self.agent, "last", nullptr, 0, nullptr, nullptr);
+  };
+  auto leadership = own(discovery_leadership_free, discovery_lead, job.agent, "leader", nullptr, work, &job);
+  job.started.get_future().wait();
+  if (!job.frees_agent) discovery_agent_free(job.agent);
+  job.freed.set_value();
+  CHECK(discovery_leadership_wait(leadership.get(), within(0).get()) == DISCOVERY_CANCELLED);
+  leadership.reset();
+  CHECK(job.last_write == DISCOVERY_OK);
 }
 
 TEST_CASE("a new token applies to later calls") {
