@@ -16,6 +16,10 @@ std::shared_ptr<detail::Channel> make_channel(const api::AgentCore& core, const 
   return std::make_shared<detail::Channel>(core.executor(), type.make_view({.live = false}, type.initial));
 }
 
+base::StateTracker make_tracker(const api::AgentCore& core, const std::optional<SavedConfig>& config) {
+  return base::StateTracker::watch(config ? core.observer() : nullptr, config ? config->keys.key : "");
+}
+
 }  // namespace
 
 DerivedWatch::DerivedWatch(std::shared_ptr<api::AgentCore> core, Rule rule)
@@ -24,8 +28,7 @@ DerivedWatch::DerivedWatch(std::shared_ptr<api::AgentCore> core, Rule rule)
       needs_node_(rule.needs_node),
       must_be_whole_(std::move(rule.must_be_whole)),
       config_(std::move(rule.config)),
-      tracker_(
-          base::StateTracker::watch(config_ ? core_->observer() : nullptr, config_ ? config_->keys.key : "")),
+      tracker_(make_tracker(*core_, config_)),
       channel_(make_channel(*core_, type_)),
       derive_(std::move(rule.derive)) {}
 
@@ -90,6 +93,10 @@ void DerivedWatch::take(Result<View<void>> input) {
     if (!input->meta.live && input->value == stale_input_) return;  // it was offered ahead of its error
     stale_input_ = input->meta.live ? nullptr : input->value;
     after_restore_.reset();
+    // The source has reported a recovery under the same subject, so a remaining error is a change again.
+    if (input->meta.live && std::exchange(source_failing_, false)) tracker_ = make_tracker(*core_, config_);
+  } else {
+    source_failing_ = true;
   }
   input_error_ = input.status();
   if (input.ok()) input_ = *std::move(input);
@@ -110,7 +117,7 @@ void DerivedWatch::advance() {
   }
   if (!input_) {
     if (input_error_.ok()) return;
-    forget_if_withdrawn(input_error_);
+    forget_if_denied(input_error_);
     failing_ = true;
     return channel_->fail(std::exchange(input_error_, {}));
   }
@@ -154,8 +161,11 @@ void DerivedWatch::on_derived(const View<void>& input, const Result<detail::AnyV
   if (config_ && derived.ok()) {
     last_valid_ = input;
     if (input.meta.live) last_valid_->meta.as_of = core_->parts().env->clock().wall();
+  } else if (config_ && config_->is_absent(input)) {
+    forget();
   }
-  if (last_valid_) config_->save(*core_, *last_valid_);  // also if it is unchanged: the token may be new
+  // Also if it is unchanged: the token may be new. Only a live input shows that this token has access.
+  if (last_valid_ && input.meta.live) config_->save(*core_, *last_valid_);
   // Only in place of a saved view, so that its rules for revoked and expired tokens apply.
   if (config_ && !shown_.value && !input.meta.live && derived.status().code() == Code::kInvalidArgument &&
       !std::exchange(tried_restore_, true))
@@ -163,11 +173,13 @@ void DerivedWatch::on_derived(const View<void>& input, const Result<detail::AnyV
   show(input.meta, derived);
 }
 
-void DerivedWatch::forget_if_withdrawn(const Status& failure) {
-  const Code code = failure.code();
-  if (code != Code::kNotFound && code != Code::kPermissionDenied && code != Code::kUnauthenticated) return;
+void DerivedWatch::forget() {
   last_valid_.reset();
   if (config_) config_->remove(*core_);
+}
+
+void DerivedWatch::forget_if_denied(const Status& failure) {
+  if (failure.code() == Code::kPermissionDenied || failure.code() == Code::kUnauthenticated) forget();
 }
 
 void DerivedWatch::restore(const View<void>& invalid) {
@@ -201,15 +213,16 @@ void DerivedWatch::advance_later() {
 
 void DerivedWatch::show(const Meta& meta, const Result<detail::AnyValue>& derived) {
   tracker_.note(derived.status());
-  forget_if_withdrawn(derived.status());
+  forget_if_denied(derived.status());
   const bool was_failing = std::exchange(failing_, !derived.ok());
   if (derived.ok()) {
     const bool changed = *derived != shown_.value || meta.live != shown_.meta.live || was_failing;
+    confirmed_ = meta.live || (confirmed_ && *derived == shown_.value);
     shown_ = {meta, *derived};
     if (changed) channel_->publish(type_.make_view(meta, *derived));
     return;
   }
-  if (shown_.value && meta.live != shown_.meta.live) {
+  if (confirmed_ && meta.live != shown_.meta.live) {
     shown_.meta.live = meta.live;
     shown_.meta.as_of = meta.as_of;
     channel_->publish(type_.make_view(shown_.meta, shown_.value));

@@ -68,7 +68,8 @@ class DerivedWatch final : public api::Attached, public std::enable_shared_from_
   void advance_later();
   void on_derived(const View<void>& input, const Result<detail::AnyValue>& derived);
   /// A configuration that was deleted or may no longer be read must not return during an outage.
-  void forget_if_withdrawn(const Status& failure);
+  void forget();
+  void forget_if_denied(const Status& failure);
   /// Derives the last valid input, and then `invalid` again for its error.
   void restore(const View<void>& invalid);
   /// A failover to another URL changes the node, which the source may have reflected before.
@@ -79,7 +80,7 @@ class DerivedWatch final : public api::Attached, public std::enable_shared_from_
   const detail::ValueType type_;
   const bool needs_node_;
   const std::string must_be_whole_;
-  const std::optional<SavedConfig> config_;
+  std::optional<SavedConfig> config_;
   base::StateTracker tracker_;
   const std::shared_ptr<detail::Channel> channel_;
 
@@ -96,7 +97,9 @@ class DerivedWatch final : public api::Attached, public std::enable_shared_from_
   std::optional<View<void>> after_restore_;
   detail::AnyValue stale_input_;  // the latest input, if it is not live
   bool tried_restore_ = false;
-  std::string node_;  // that `last_input_` was derived with
+  bool source_failing_ = false;
+  bool confirmed_ = false;  // a live input has yielded the value of `shown_`
+  std::string node_;        // that `last_input_` was derived with
   std::uint64_t waits_for_node_ = 0;
   bool failing_ = false;
   bool busy_ = false;

@@ -47,7 +47,12 @@ std::shared_ptr<const void> decode_config(const KeyRange& keys, const std::strin
 
 }  // namespace
 
-void SavedConfig::save(api::AgentCore& core, const View<void>& view) const {
+bool SavedConfig::is_absent(const View<void>& view) const {
+  return keys.prefix ? static_cast<const KvPairs*>(view.value.get())->empty()
+                     : !*static_cast<const std::optional<KvPair>*>(view.value.get());
+}
+
+void SavedConfig::save(api::AgentCore& core, const View<void>& view) {
   remote::AnswerFiles* const files = core.saved_configs();
   if (files == nullptr) return;
   std::vector<SavedPair> saved;
@@ -57,13 +62,18 @@ void SavedConfig::save(api::AgentCore& core, const View<void>& view) const {
   } else if (const auto& pair = *static_cast<const std::optional<KvPair>*>(view.value.get())) {
     saved.push_back({pair->key, pair->value});
   }
-  files->keep(saved_name(core, *this), {.at = view.meta.as_of,
-                                        .index = view.meta.index,
-                                        .body = std::make_shared<const std::string>(codec::to_json(saved))});
+  const std::string previous = std::exchange(saved_as, saved_name(core, *this));
+  if (!previous.empty() && previous != saved_as) files->remove(previous);
+  files->keep(saved_as, {.at = view.meta.as_of,
+                         .index = view.meta.index,
+                         .body = std::make_shared<const std::string>(codec::to_json(saved))});
 }
 
 void SavedConfig::remove(api::AgentCore& core) const {
-  if (remote::AnswerFiles* const files = core.saved_configs()) files->remove(saved_name(core, *this));
+  remote::AnswerFiles* const files = core.saved_configs();
+  if (files == nullptr) return;
+  files->remove(saved_name(core, *this));
+  if (!saved_as.empty()) files->remove(saved_as);
 }
 
 void SavedConfig::load(api::AgentCore& core, UniqueFunction<void(std::optional<View<void>>)> done) const {

@@ -15,8 +15,12 @@ namespace discovery::recipes {
 struct SavedConfig {
   KeyRange keys;
   Call scope;
+  std::string saved_as{};  ///< the name of the last save, which depends on the token
 
-  void save(api::AgentCore& core, const View<void>& view) const;
+  /// Whether `view` has none of the keys.
+  bool is_absent(const View<void>& view) const;
+  /// Also removes the copy of the previous token, which would miss a later deletion.
+  void save(api::AgentCore& core, const View<void>& view);
   void remove(api::AgentCore& core) const;
   /// The view is not live. `done` is dropped if the agent stops.
   void load(api::AgentCore& core, UniqueFunction<void(std::optional<View<void>>)> done) const;

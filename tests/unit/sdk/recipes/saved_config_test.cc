@@ -19,10 +19,11 @@ struct ConfiguredProgram {
 
   void start() {
     agent = value_of(world.start(options, "app"));
-    config = by_prefix ? watch_config_prefix<int>(agent->kv(), "app/",
-                                                  [](const Labels& values) {
-                                                    return values.empty() ? 0 : std::stoi(values.at("limit"));
-                                                  })
+    config = by_prefix ? watch_config_prefix<int>(
+                             agent->kv(), "app/",
+                             [this](const Labels& values) {
+                               return values.empty() && has_default ? 0 : std::stoi(values.at("limit"));
+                             })
                        : watch_config<int>(agent->kv(), "app/limit", [](std::string_view text) {
                            return std::stoi(std::string(text));
                          });
@@ -50,6 +51,7 @@ struct ConfiguredProgram {
   }
 
   const std::string accessor = "00000000-0000-4000-8000-00000000000a";
+  bool has_default = true;  ///< whether an empty prefix is valid
   const bool by_prefix = GENERATE(false, true);
   const bool remote = GENERATE(true, false);
   AgentOptions options =
@@ -91,8 +93,19 @@ TEST_CASE("a saved configuration is not used where it does not apply", "[saved_c
   ConfiguredProgram program;
   CAPTURE(program.remote, program.by_prefix);
   SECTION("the key was deleted") {
+    program.has_default = GENERATE(true, false);
     value_of(program.world.wait(program.server->kv().erase("app/limit")));
     program.world.run_for(5s);
+  }
+  SECTION("the key was deleted while another token was in use") {
+    program.create_token();
+    value_of(program.world.wait(program.agent->set_token(std::exchange(program.options.token, "root"))));
+    program.world.run_for(10s);
+    value_of(program.world.wait(program.server->kv().erase("app/limit")));
+    program.world.run_for(5s);
+    program.set("seven");
+    (void)program.restart();
+    program.world.run_for(1min);
   }
   SECTION("the token is another") { program.options.token = "other"; }
   program.set("seven");
@@ -124,6 +137,39 @@ TEST_CASE("a saved configuration ends with its token", "[saved_config]") {
   program.world.run_for(10min);
   program.world.crash(std::move(program.server));
   CHECK_FALSE(program.restart().ok());
+}
+
+TEST_CASE("a saved configuration is not live until the servers confirm it", "[saved_config]") {
+  ConfiguredProgram program;
+  CAPTURE(program.remote, program.by_prefix);
+  program.world.cut("server", "app");
+  program.set("8");
+  program.set("nine");
+  REQUIRE(*value_of(program.restart()).value == 7);
+  for (int outage = 0; outage < 2; ++outage) {
+    program.world.cut("server", "app");
+    program.world.run_for(1min);
+    program.world.mend("server", "app");
+    program.world.run_for(2min);
+    CHECK(*program.config->latest().value == 7);
+    CHECK_FALSE(program.config->latest().meta.live);
+  }
+  program.set("7");
+  CHECK(program.config->latest().meta.live);
+}
+
+TEST_CASE("a full disk does not hold up a configuration", "[saved_config]") {
+  ConfiguredProgram program;
+  CAPTURE(program.remote, program.by_prefix);
+  for (const int value : {8, 9}) {
+    program.world.set_disk("app", {.capacity = 0});
+    program.set(std::to_string(value));
+    CHECK(*program.config->latest().value == value);
+    program.world.set_disk("app", {});
+    program.set("ten");
+  }
+  program.world.crash(std::move(program.server));
+  CHECK(*value_of(program.restart()).value == 9);
 }
 
 }  // namespace
