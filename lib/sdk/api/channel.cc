@@ -356,7 +356,17 @@ void Channel::first(Next done, const std::stop_token& stop) {
 }
 
 void Channel::next(Next done, const std::stop_token& stop) {
-  const api::SimulatedWait wait(done);
+  if (api::Simulator::awaiting() != nullptr) {
+    // A wait that reaches the virtual time limit is withdrawn, or it would take the next update.
+    std::stop_source withdraw;
+    const std::stop_callback forward(stop, [&withdraw] { withdraw.request_stop(); });
+    {
+      const api::SimulatedWait wait(done);
+      next(std::move(done), withdraw.get_token());
+    }
+    withdraw.request_stop();
+    return;
+  }
   if (impl_->process.inherited()) return done(parents());
   done = until_stopped(std::move(done), stop);
   std::unique_lock lock(impl_->mutex);

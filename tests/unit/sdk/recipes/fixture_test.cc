@@ -146,5 +146,16 @@ TEST_CASE("const handles read and write", "[fixture]") {
   value_of(session.close().get());
 }
 
+TEST_CASE("a wait that reaches the virtual time limit leaves its watch usable", "[fixture]") {
+  testing::Fixture fixture;
+  auto watch = fixture.agent().kv().watch_key("key");
+  value_of(watch.next().get());
+  for (const char* value : {"1", "2"}) {
+    check_error(watch.next().get().status(), Code::kDeadlineExceeded, "virtual time");
+    REQUIRE(fixture.put("key", value).ok());
+    CHECK(watch.next().get().ok());
+  }
+}
+
 }  // namespace
 }  // namespace discovery::recipes_test
