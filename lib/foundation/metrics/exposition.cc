@@ -4,10 +4,12 @@
 #include <cmath>
 #include <cstdio>
 #include <map>
+#include <set>
 #include <utility>
 
 #include <discovery/metric.h>
 
+#include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/foundation/metrics/registry.h"
 
@@ -71,23 +73,35 @@ void append_number(std::string& out, double value) {
   out.append(digits.data(), std::to_chars(digits.begin(), digits.end(), value).ptr);
 }
 
+/// Prometheus rejects a whole scrape for one value that is not UTF-8, so such bytes become U+FFFD.
+void append_label_value(std::string& out, std::string_view value) {
+  while (!value.empty()) {
+    const base::Rune rune = base::decode_rune(value);
+    value.remove_prefix(rune.length);
+    if (rune.value == '\\' || rune.value == '"' || rune.value == '\n') out += '\\';
+    base::append_utf8(out, rune.value == '\n' ? 'n' : rune.value);
+  }
+}
+
+/// A valid name that is not in `taken`, to which it is added.
+std::string label_name(std::string_view name, std::set<std::string>& taken) {
+  std::string out = prometheus_name(name);
+  std::ranges::replace(out, ':', '_');
+  while (out.empty() || out == "__name__" || !taken.insert(out).second) out += '_';
+  return out;
+}
+
 /// `{a="b",quantile="0.5"}`, or nothing.
 std::string label_text(const Labels& labels, std::string_view quantile = {}) {
   std::string out;
   const auto add = [&out](std::string_view name, std::string_view value) {
     out += out.empty() ? "{" : ",";
     out.append(name).append("=\"");
-    for (const char c : value) {
-      if (c == '\\' || c == '"') out += '\\';
-      if (c == '\n') {
-        out += "\\n";
-      } else {
-        out += c;
-      }
-    }
+    append_label_value(out, value);
     out += '"';
   };
-  for (const auto& [name, value] : labels) add(prometheus_name(name), value);
+  std::set<std::string> taken;
+  for (const auto& [name, value] : labels) add(label_name(name, taken), value);
   if (!quantile.empty()) add("quantile", quantile);
   return out.empty() ? out : out + "}";
 }
