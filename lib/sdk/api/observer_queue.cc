@@ -4,6 +4,7 @@
 #include <system_error>
 #include <utility>
 
+#include "lib/foundation/base/exiting.h"
 #include "lib/foundation/base/signal_mask.h"
 
 namespace discovery::api {
@@ -44,7 +45,7 @@ void ObserverQueue::close(Duration patience) {
 void ObserverQueue::state_changed(const StateChange& change) {
   const std::lock_guard lock(mutex_);
   ++counts_[change.kind];
-  if (!target_ || closed_) return;
+  if (!target_ || closed_ || base::loop_is_exiting()) return;
   if (waiting_.size() == kCapacity) {
     waiting_.pop_front();
     ++dropped_;

@@ -8,6 +8,7 @@
 #include <discovery/live_config.h>
 #include <discovery/testing/fixture.h>
 
+#include "lib/foundation/base/exiting.h"
 #include "lib/sdk/api/observer_queue.h"
 #include "tests/unit/sdk/recipes/helpers.h"
 
@@ -177,6 +178,17 @@ TEST_CASE("an observer may use its agent and destroy it", "[observer]") {
   CHECK(eventually([&] { return log.use_count() == 1; }));
 }
 
+TEST_CASE("changes that an exit() in a callback causes do not reach the observer", "[observer]") {
+  const auto log = std::make_shared<ChangeLog>();
+  const auto queue = std::make_shared<api::ObserverQueue>();
+  REQUIRE(queue->start(log, nullptr).ok());
+  base::loop_is_exiting() = true;
+  queue->state_changed({ChangeKind::kTermEnded, "leader"});
+  base::loop_is_exiting() = false;
+  queue->close(1min);
+  CHECK(log->changes.empty());
+}
+
 TEST_CASE("a full observer queue drops the oldest changes, and counts all", "[observer]") {
   std::promise<void> release;
   const auto log = std::make_shared<ChangeLog>();
@@ -212,6 +224,36 @@ discovery_time_count 3
 # TYPE discovery_up gauge
 discovery_up 1
 )");
+}
+
+TEST_CASE("Prometheus text is valid with any labels", "[observer]") {
+  const auto text = [](Labels labels) { return prometheus_text({{"up", std::move(labels)}}); };
+  CHECK_THAT(text({{"a", "caf\xe9 \u00e9"}}), Catch::Contains("{a=\"caf\ufffd \u00e9\"}"));
+  CHECK_THAT(text({{"", "1"}, {"__name__", "2"}}), Catch::Contains(R"({_="1",__name___="2"})"));
+  CHECK_THAT(text({{"a.b", "1"}, {"a:b", "2"}, {"a_b", "3"}}),
+             Catch::Contains(R"({a_b="1",a_b_="2",a_b__="3"})"));
+}
+
+TEST_CASE("a configuration that is still invalid after an outage is observed as failing", "[observer]") {
+  World world;
+  const auto log = std::make_shared<ChangeLog>();
+  const auto server = value_of(world.start({.http_listen = "10.0.0.1:8500"}, "server"));
+  const auto agent = value_of(
+      world.start({.mode = Mode::kRemote, .remote_urls = {"http://server:8500"}, .observer = log}, "app"));
+  const auto config = watch_config<int>(agent->kv(), "limit",
+                                        [](std::string_view text) { return std::stoi(std::string(text)); });
+  const auto outage = [&](const char* value) {
+    world.cut("server", "app");
+    world.run_for(1min);
+    value_of(world.wait(server->kv().put("limit", value)));
+    log->changes.clear();
+    world.mend("server", "app");
+    world.run_for(1min);
+    return log->of("limit");
+  };
+  for (int round = 0; round < 3; ++round)
+    CHECK(outage("many") == ChangeKinds{ChangeKind::kWatchRecovered, ChangeKind::kWatchFailed});
+  CHECK(outage("1") == ChangeKinds{ChangeKind::kWatchRecovered});
 }
 
 }  // namespace
