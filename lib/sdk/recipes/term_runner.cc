@@ -139,7 +139,8 @@ class ExecutorRunner final : public TermRunner, public std::enable_shared_from_t
     auto owner = std::make_shared<Returned>(std::move(returned));
     {
       const std::lock_guard lock(mutex_);
-      returned_ = kept_ = owner;
+      returned_ = owner;
+      if (keeps_) kept_ = owner;
     }
     api::post_callback(
         *executor_, [self = shared_from_this(), term = std::move(term), owner] { self->begin(term, owner); });
@@ -150,7 +151,10 @@ class ExecutorRunner final : public TermRunner, public std::enable_shared_from_t
     closed_ = true;
     // The executor may never run again.
     if (executor_->running_in_this_thread()) finish_if_ended();
+    std::shared_ptr<Returned> released;  // after the lock
     const std::lock_guard lock(mutex_);
+    keeps_ = false;
+    released.swap(kept_);
     return !returned_;
   }
 
@@ -173,13 +177,13 @@ class ExecutorRunner final : public TermRunner, public std::enable_shared_from_t
   void set_result(std::optional<Status> result, std::shared_ptr<Returned> kept) {
     const std::lock_guard lock(mutex_);
     result_ = std::move(result);
-    kept_ = std::move(kept);
+    if (keeps_) kept_ = std::move(kept);
   }
 
   /// The term lasts until the executor's current task, which may be the leader's work, has returned.
   void on_ended(const Status& status, const std::shared_ptr<Returned>& owner) {
     set_result(status, owner);
-    api::post_callback(*executor_, [self = shared_from_this()] { self->finish_if_ended(); });
+    api::post_callback(*executor_, [self = shared_from_this(), owner] { self->finish_if_ended(); });
   }
 
   void finish_if_ended() {
@@ -202,6 +206,8 @@ class ExecutorRunner final : public TermRunner, public std::enable_shared_from_t
   std::optional<std::weak_ptr<Returned>> returned_;
   std::shared_ptr<Returned> kept_;           ///< before and after the operation
   std::optional<Status> result_ = Status();  ///< empty while its operation runs
+  /// Until close(). Then `kept_` would be a cycle if the executor dropped its tasks.
+  bool keeps_ = true;
 };
 
 }  // namespace

@@ -157,5 +157,19 @@ TEST_CASE("a wait that reaches the virtual time limit leaves its watch usable", 
   }
 }
 
+TEST_CASE("a leader's function is released although its executor never runs again", "[fixture]") {
+  const auto captured = std::make_shared<int>();
+  {
+    World world;
+    auto agent = value_of(world.start());
+    const auto leadership = value_of(
+        lead_async(*agent, {.key = "leader"}, [captured](const Term& term) { return term.stopped(); }));
+    world.run_for(1s);
+    REQUIRE(leadership.leading());
+    agent.reset();
+  }
+  CHECK(captured.use_count() == 1);
+}
+
 }  // namespace
 }  // namespace discovery::recipes_test
