@@ -146,5 +146,30 @@ TEST_CASE("const handles read and write", "[fixture]") {
   value_of(session.close().get());
 }
 
+TEST_CASE("a wait that reaches the virtual time limit leaves its watch usable", "[fixture]") {
+  testing::Fixture fixture;
+  auto watch = fixture.agent().kv().watch_key("key");
+  value_of(watch.next().get());
+  for (const char* value : {"1", "2"}) {
+    check_error(watch.next().get().status(), Code::kDeadlineExceeded, "virtual time");
+    REQUIRE(fixture.put("key", value).ok());
+    CHECK(watch.next().get().ok());
+  }
+}
+
+TEST_CASE("a leader's function is released although its executor never runs again", "[fixture]") {
+  const auto captured = std::make_shared<int>();
+  {
+    World world;
+    auto agent = value_of(world.start());
+    const auto leadership = value_of(
+        lead_async(*agent, {.key = "leader"}, [captured](const Term& term) { return term.stopped(); }));
+    world.run_for(1s);
+    REQUIRE(leadership.leading());
+    agent.reset();
+  }
+  CHECK(captured.use_count() == 1);
+}
+
 }  // namespace
 }  // namespace discovery::recipes_test
