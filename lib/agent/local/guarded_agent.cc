@@ -75,19 +75,23 @@ Async<T> as_caller(const Callers& callers, const Call& call, Next next,
 struct Requirement {
   Call call;
   std::function<Status(const Identity&)> permit;
-  /// Asks the servers instead of the token cache. For a change that may reach the catalog with another token,
-  /// so that the servers would not notice a revocation.
-  bool verify = false;
+  /// Whether the servers must be asked instead of the token cache; null: no. For a change that may reach the
+  /// catalog with another token, so that the servers would not notice a revocation.
+  std::function<bool()> needs_verification{};
   Identity who{};  ///< from the latest lookup
+  bool verified = false;
+
+  bool lacks_verification() const { return !verified && needs_verification && needs_verification(); }
 };
 using Requirements = std::shared_ptr<std::vector<Requirement>>;
 
 /// Checks the requirements from `at` on: all by the token cache, or those to verify with the servers.
 Async<Unit> authorize(const Callers& callers, const Requirements& all, bool verifying, std::size_t at = 0) {
-  while (at < all->size() && verifying && !(*all)[at].verify) ++at;
+  while (at < all->size() && verifying && !(*all)[at].lacks_verification()) ++at;
   if (at == all->size()) return Unit{};
   const auto check = [&callers, all, verifying, at](const Identity& who) {
     (*all)[at].who = who;
+    (*all)[at].verified = verifying;
     const Status status = (*all)[at].permit(who);
     return status.ok() ? authorize(callers, all, verifying, at + 1) : Async<Unit>(status);
   };
@@ -99,10 +103,12 @@ Async<Unit> authorize(const Callers& callers, const Requirements& all, bool veri
 Async<Unit> as_writer(const Callers& callers, WriteQueue& queue, std::vector<Requirement> requirements,
                       WriteQueue::Change change) {
   const auto all = std::make_shared<std::vector<Requirement>>(std::move(requirements));
-  // An earlier write may have given the ID to another service meanwhile.
+  // An earlier write may have given the ID to another service, or added a check.
   auto if_permitted = [all, change = std::move(change)]() -> Async<Unit> {
     for (const Requirement& each : *all) {
       if (Status status = each.permit(each.who); !status.ok()) return status;
+      if (each.lacks_verification())
+        return Status(Code::kUnavailable, "a concurrent request has changed the checks; retry");
     }
     return change();
   };
@@ -192,7 +198,7 @@ Async<Unit> GuardedAgent::register_service(model::ServiceSpec spec, Call call) {
   const auto require = [&](const std::shared_ptr<model::ServiceSpec>& service) {
     requirements.push_back({call,
                             [this, service](const Identity& who) { return may_register(who, *service); },
-                            removes_checks(agent_, *service)});
+                            [this, service] { return removes_checks(agent_, *service); }});
   };
   const auto service = std::make_shared<model::ServiceSpec>(std::move(spec));
   require(service);
@@ -218,7 +224,7 @@ Async<Unit> GuardedAgent::deregister_service(std::string id, Call call) {
 Async<Unit> GuardedAgent::register_check(model::CheckSpec spec, Call call) {
   if (spec.token.empty()) spec.token = call.token;
   const std::string id = spec.id.empty() ? spec.name : spec.id;
-  const bool moves = moves_check(agent_, id, spec.service_id);
+  const auto moves = [this, id, service = spec.service_id] { return moves_check(agent_, id, service); };
   const auto permit = [this, id, service = spec.service_id](const Identity& who) {
     const Status status = service.empty()
                               ? who.require(Resource::kNode, Access::kWrite, node_)
@@ -231,15 +237,22 @@ Async<Unit> GuardedAgent::register_check(model::CheckSpec spec, Call call) {
 
 Async<Unit> GuardedAgent::deregister_check(std::string id, Call call) {
   const auto permit = [this, id](const Identity& who) { return may_use_check(who, Access::kWrite, id); };
-  return as_writer(callers_, writes_, {{call, permit, /*verify=*/true}},
+  // Anybody may name an absent check, and must not hold up the queue by that.
+  const auto exists = [this, id] {
+    const Result<model::CheckPtr> found = now(agent_.find_check(id));
+    return found.ok() && *found;
+  };
+  return as_writer(callers_, writes_, {{call, permit, exists}},
                    [this, id, call] { return agent_.deregister_check(id, call); });
 }
 
+/// It does not wait for other writes, because the check's TTL could expire meanwhile.
 Async<Unit> GuardedAgent::update_check(std::string id, std::string status, std::string output, Call call) {
-  const auto permit = [this, id](const Identity& who) { return may_use_check(who, Access::kWrite, id); };
-  return as_writer(callers_, writes_, {{call, permit}}, [this, id, status, output, call] {
-    return agent_.update_check(id, status, output, call);
-  });
+  return as_caller<Unit>(callers_, call,
+                         [this, id, status, output, call](const Identity& who) -> Async<Unit> {
+                           const Status may = may_use_check(who, Access::kWrite, id);
+                           return may.ok() ? agent_.update_check(id, status, output, call) : Async<Unit>(may);
+                         });
 }
 
 Async<std::vector<model::AgentService>> GuardedAgent::services(std::string filter, Call call) {
@@ -281,16 +294,16 @@ Async<Unit> GuardedAgent::set_service_maintenance(std::string id, bool enable, s
   const auto permit = [this, id](const Identity& who) {
     return may_use_service(who, Access::kWrite, id, unknown_service);
   };
-  return as_writer(callers_, writes_, {{call, permit, /*verify=*/true}}, [this, id, enable, reason, call] {
-    return agent_.set_service_maintenance(id, enable, reason, call);
-  });
+  return as_writer(
+      callers_, writes_, {{call, permit, [] { return true; }}},
+      [this, id, enable, reason, call] { return agent_.set_service_maintenance(id, enable, reason, call); });
 }
 
 Async<Unit> GuardedAgent::set_node_maintenance(bool enable, std::string reason, Call call) {
   const auto permit = [this](const Identity& who) {
     return who.require(Resource::kNode, Access::kWrite, node_);
   };
-  return as_writer(callers_, writes_, {{call, permit, /*verify=*/true}}, [this, enable, reason, call] {
+  return as_writer(callers_, writes_, {{call, permit, [] { return true; }}}, [this, enable, reason, call] {
     return agent_.set_node_maintenance(enable, reason, call);
   });
 }

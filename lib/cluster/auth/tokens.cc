@@ -119,20 +119,23 @@ Async<acl::IdentityPtr> Tokens::identify(const std::string& secret) {
 }
 
 Async<acl::IdentityPtr> Tokens::verify(const std::string& secret) {
+  if (!options_.enabled || is_recovery_token(secret)) return identify(secret);
   const Known* const known = find(secret);
-  if (known == nullptr || (env_.clock().monotonic() >= known->until && options_.down_policy != "async-cache"))
-    return identify(secret);
-  return Async<acl::IdentityPtr>::pending([this, secret](Async<acl::IdentityPtr>::Callback done) {
-    constexpr Duration kTimeout = std::chrono::seconds(1);
-    fetch(secret, kTimeout)
-        .then([this, secret, done = std::move(done)](const Result<model::Answer>& records) mutable {
-          const bool is_final = records.ok() || records.status().code() == Code::kCancelled ||
-                                base::reason_of(records.status()) == base::Reason::kAclNotFound;
-          const Known* const cached = is_final ? nullptr : find(secret);
-          if (cached != nullptr) return done(identities_.asking(cached->identity));
-          done(take(secret, records));
-        });
-  });
+  const bool may_use_cache =
+      known != nullptr && (env_.clock().monotonic() < known->until || options_.down_policy == "async-cache");
+  return Async<acl::IdentityPtr>::pending(
+      [this, secret, may_use_cache](Async<acl::IdentityPtr>::Callback done) {
+        constexpr Duration kTimeout = std::chrono::seconds(1);
+        fetch(secret, kTimeout)
+            .then([this, secret, may_use_cache,
+                   done = std::move(done)](const Result<model::Answer>& records) mutable {
+              const bool is_final = records.ok() || records.status().code() == Code::kCancelled ||
+                                    base::reason_of(records.status()) == base::Reason::kAclNotFound;
+              const Known* const cached = is_final || !may_use_cache ? nullptr : find(secret);
+              if (cached != nullptr) return done(identities_.asking(cached->identity));
+              done(take(secret, records));
+            });
+      });
 }
 
 Async<model::Answer> Tokens::fetch(const std::string& secret, Duration timeout) {
