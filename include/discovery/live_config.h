@@ -73,7 +73,7 @@ DISCOVERY_EXPORT AnyWatch watch_parsed_prefix(const KVStore& kv, const std::stri
 /// same way. The watch continues.
 ///
 /// With AgentOptions::data_dir, a program that restarts during an outage gets the last valid value, as not
-/// live, unless the key was deleted or access was denied since. Watches of the same key share one saved
+/// live, unless its token has seen a deletion or a denial since. Watches of the same key share one saved
 /// value, so their parse functions should accept the same values.
 ///
 /// `parse` runs on a worker thread, one call at a time, and only for changed content. It may block, but must

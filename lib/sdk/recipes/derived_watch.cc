@@ -171,6 +171,15 @@ void DerivedWatch::on_derived(const View<void>& input, const Result<detail::AnyV
       !std::exchange(tried_restore_, true))
     return restore(input);
   show(input.meta, derived);
+  if (!config_ || last_valid_ || !input.meta.live || !config_->saved_as.empty() || config_->is_absent(input))
+    return;
+  // The value from before the restart is not shown now, but must follow a token rotation.
+  busy_ = true;
+  config_->load(*core_, [self = shared_from_this()](std::optional<View<void>> saved) {
+    self->busy_ = false;
+    self->last_valid_ = std::move(saved);
+    self->advance();
+  });
 }
 
 void DerivedWatch::forget() {

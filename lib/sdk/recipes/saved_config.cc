@@ -76,10 +76,11 @@ void SavedConfig::remove(api::AgentCore& core) const {
   if (!saved_as.empty()) files->remove(saved_as);
 }
 
-void SavedConfig::load(api::AgentCore& core, UniqueFunction<void(std::optional<View<void>>)> done) const {
+void SavedConfig::load(api::AgentCore& core, UniqueFunction<void(std::optional<View<void>>)> done) {
   remote::AnswerFiles* const files = core.saved_configs();
   if (files == nullptr) return done(std::nullopt);
-  files->load(saved_name(core, *this),
+  saved_as = saved_name(core, *this);
+  files->load(saved_as,
               [range = keys, done = std::move(done)](const Result<remote::KeptAnswer>& kept) mutable {
                 std::shared_ptr<const void> value = kept.ok() ? decode_config(range, *kept->body) : nullptr;
                 if (!value) return done(std::nullopt);

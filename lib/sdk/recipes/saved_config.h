@@ -15,7 +15,7 @@ namespace discovery::recipes {
 struct SavedConfig {
   KeyRange keys;
   Call scope;
-  std::string saved_as{};  ///< the name of the last save, which depends on the token
+  std::string saved_as{};  ///< the name of the last save or load, which depends on the token
 
   /// Whether `view` has none of the keys.
   bool is_absent(const View<void>& view) const;
@@ -23,7 +23,7 @@ struct SavedConfig {
   void save(api::AgentCore& core, const View<void>& view);
   void remove(api::AgentCore& core) const;
   /// The view is not live. `done` is dropped if the agent stops.
-  void load(api::AgentCore& core, UniqueFunction<void(std::optional<View<void>>)> done) const;
+  void load(api::AgentCore& core, UniqueFunction<void(std::optional<View<void>>)> done);
 };
 
 }  // namespace discovery::recipes

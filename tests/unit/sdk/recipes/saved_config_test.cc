@@ -119,6 +119,11 @@ TEST_CASE("a saved configuration follows a token rotation", "[saved_config]") {
   ConfiguredProgram program;
   CAPTURE(program.remote, program.by_prefix);
   program.set("seven");
+  const bool restarts = GENERATE(false, true);
+  if (restarts) {
+    (void)program.restart();
+    program.world.run_for(1min);
+  }
   program.create_token();
   value_of(program.world.wait(program.agent->set_token(program.options.token)));
   program.world.run_for(10s);
