@@ -127,7 +127,7 @@ discovery_code discovery_agent_reload(discovery_agent* agent, const discovery_ca
 discovery_code discovery_agent_leave(discovery_agent* agent, const discovery_call* call);
 /// The address of the `http_listen` listener, or "". Valid as long as the agent.
 const char* discovery_agent_http_address(const discovery_agent* agent);
-/// Stops the agent, which takes up to two seconds. Its log callback is not called afterwards.
+/// Stops the agent within two seconds, or when a leader's `work` returns. It does not log after this call.
 void discovery_agent_free(discovery_agent* agent);
 
 /// Registers a service. Options: id, address, port, tag*, meta* ("meta=key=value"), weight, lease_ms, token.

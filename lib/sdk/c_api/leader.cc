@@ -1,5 +1,6 @@
 // The leader loop.
 
+#include <atomic>
 #include <chrono>
 #include <functional>
 #include <stop_token>
@@ -15,6 +16,7 @@
 struct discovery_leadership {
   discovery::Leadership loop;
   std::stop_token agent_freed;
+  std::atomic<bool> stopped = false;  ///< by the program, while the agent ran
   std::stop_callback<std::function<void()>> on_agent_freed{agent_freed, [this] { loop.request_stop(); }};
 };
 
@@ -58,14 +60,17 @@ discovery_code discovery_lead(discovery_agent* agent, const char* key, const cha
 }
 
 void discovery_leadership_stop(discovery_leadership* leadership) {
-  if (leadership != nullptr) leadership->loop.request_stop();
+  if (leadership == nullptr) return;
+  if (!leadership->agent_freed.stop_requested()) leadership->stopped = true;
+  leadership->loop.request_stop();
 }
 
 discovery_code discovery_leadership_wait(discovery_leadership* leadership, const discovery_call* call) {
   return guarded([&] {
     const discovery::Call limits = begin_call(call);
     await_read(required(leadership, "leadership")->loop.finished(), limits);
-    if (leadership->agent_freed.stop_requested()) fail(discovery::Code::kCancelled, "the agent has stopped");
+    if (!leadership->stopped && leadership->agent_freed.stop_requested())
+      fail(discovery::Code::kCancelled, "the agent has stopped");
   });
 }
 
