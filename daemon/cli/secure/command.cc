@@ -57,7 +57,8 @@ Result<std::string> create_client_token(ApiClient& client, const std::string& no
   if (status.ok()) status = retry(create);
   if (status.ok()) return secret;
   return Status(status.code(),
-                "cannot create the token of " + node + ": " + status.message() +
+                "cannot create the token of " + node + " (accessor ID " + accessor +
+                    "): " + status.message() +
                     "\nStart the servers first, and run this on an agent of the cluster or set -http-addr.");
 }
 
