@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""Measures the tables of docs/reference/performance.md, writes them into it, and draws its plot. Needs root and an otherwise idle machine.
+"""Measures the tables of docs/reference/performance.md, writes them into it, and draws its plot.
+Needs root and an otherwise idle machine.
 
     bench/report.py [SECTION...]      default: all sections, which takes about 20 minutes after the build
 

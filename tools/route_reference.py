@@ -1,4 +1,5 @@
-"""Renders docs/reference/http-routes.md from route_descriptions.txt, and raises unless that file agrees with the daemon's route tables.
+"""Renders docs/reference/http-routes.md from route_descriptions.txt,
+and raises unless that file agrees with the daemon's route tables.
 
 The permissions come from tests/e2e/rights.txt, which tests/e2e/rights.py checks against running agents.
 """

@@ -12,7 +12,8 @@ from route_reference import DESCRIPTIONS, RIGHTS, check_complete, described_rout
 
 class RouteReference(unittest.TestCase):
     def test_is_current(self):
-        self.assertEqual(read("docs/reference/http-routes.md"), render(read(DESCRIPTIONS), read(RIGHTS)), "run tools/gen_reference.py")
+        self.assertEqual(read("docs/reference/http-routes.md"), render(read(DESCRIPTIONS), read(RIGHTS)),
+                         "run tools/gen_reference.py")
 
     def test_a_new_route_or_method_needs_a_description(self):
         for added in ({"/v1/new": ["GET"]}, {"/v1/kv/new/": []}, {"/v1/txn": ["GET", "PUT"]}):
