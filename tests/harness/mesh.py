@@ -146,7 +146,10 @@ class Agent(BaseAgent, Supervised):
             until("the first token", lambda: bool(self.get("/v1/acl/token/self")))
 
     def call(self, method, path, body=None, token=None):
-        return self.send(method, path, None if body is None else json.dumps(body), token=token)
+        """The mesh's Reply, whose status tells a cut connection from silence."""
+        token = self.token if token is None else token
+        return ask((self.api, self.port), path, method, {"X-Consul-Token": token} if token else {},
+                   None if body is None else json.dumps(body), timeout=15)
 
     def configure(self, kind, name, **fields):
         self.put("/v1/config", {"Kind": kind, "Name": name, **fields})
