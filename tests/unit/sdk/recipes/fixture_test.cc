@@ -87,7 +87,9 @@ TEST_CASE("blocking leaders run in virtual time, and reproducibly", "[fixture]")
     CHECK(running == 0);
     return fixture.trace();
   };
-  CHECK(run() == run());
+  const std::uint64_t trace = run();
+  const auto real = value_of(Agent::start());  // the host's threads do not matter
+  CHECK(run() == trace);
 }
 
 TEST_CASE("a simulated leader's function follows its machine", "[fixture]") {
