@@ -385,9 +385,13 @@ void compare_cpu(const char* title, int batch, const std::function<bool(bool sec
       if (!run(turn % 2 == 1)) throw std::runtime_error("a call failed");
     us[turn % 2].push_back(static_cast<double>(std::clock() - before) * 1e6 / CLOCKS_PER_SEC / batch);
   }
+  // Adjacent turns are compared, because the machine's speed drifts.
+  std::vector<double> ratios(us[0].size());
+  std::ranges::transform(us[1], us[0], ratios.begin(), std::divides());
+  std::ranges::sort(ratios);
   for (auto& each : us) std::ranges::sort(each);
   const double without = us[0][kTurns / 2], with = us[1][kTurns / 2];
-  std::cout << title << ": " << with << " us with, " << without << " us without, ratio " << with / without
+  std::cout << title << ": " << with << " us with, " << without << " us without, ratio " << ratios[kTurns / 2]
             << '\n';
 }
 
