@@ -74,6 +74,7 @@ Changes<std::uint32_t> diff(const Shards& before, const Shards& after) {
   return changes;
 }
 
+// NOLINTNEXTLINE(performance-unnecessary-value-param): the signature is released
 Watch<Shards> watch_shards(Registry registry, ShardOptions options) {
   const auto core = api::HandleAccess::core(registry);
   detail::ValueType type = detail::ValueType::of<Shards>();
