@@ -68,7 +68,8 @@ constexpr auto kSymptoms = std::to_array<SymptomInfo>({
     {"enrol", "enrolment", "A certificate of auto_encrypt or auto_config cannot be issued",
      "Check the agent token, the connection to the servers, and the mesh CA.", TaskRule{}},
     {"sign", "ca", "The mesh CA is failing, so certificates will not be renewed",
-     "The leader's log has the cause. Check Vault or the primary datacenter; set a new Vault token with "
+     "The agent's log has the cause. Check Vault or the primary datacenter; set a new Vault token or "
+     "CSRMaxPerSecond with "
      "`discoveryd connect ca set-config`.",
      TaskRule{Severity::kCritical, std::chrono::seconds(3)}},
     {"repl", "replication", "Replication from the primary datacenter fails",

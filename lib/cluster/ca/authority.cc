@@ -31,7 +31,7 @@ constexpr std::int64_t kMaxSigningInVault = 256;
 constexpr Duration kPrimaryWait = 5s;
 
 Status internal(std::string text) { return {Code::kInternal, std::move(text)}; }
-Status rate_limited() { return {Code::kUnavailable, "Rate limit reached, try again later"}; }
+Status rate_limited() { return {Code::kUnavailable, std::string(kRateLimited)}; }
 std::string text_of(const Status& status) { return std::string(status.message()); }
 
 Status refuse_provider(const std::string& provider) {

@@ -19,6 +19,7 @@
 #include "lib/cluster/server/log/memory_log.h"
 #include "lib/cluster/server/server.h"
 #include "lib/foundation/codec/json_writer.h"
+#include "lib/foundation/env/background_task.h"
 #include "lib/foundation/sim/sim_env.h"
 #include "lib/model/mesh/authority.h"
 #include "lib/model/mesh/leaf.h"
@@ -311,6 +312,54 @@ TEST_CASE("certificates are signed at a limited rate", "[mesh]") {
   for (int i = 0; i < 60; ++i) asked.push_back(world.begin("t" + std::to_string(i)));
   world.simulation.run_for(1s);
   for (const auto& one : asked) CHECK((*one)->ok());
+}
+
+TEST_CASE("lasting refusals by the signing rate are a background failure", "[mesh]") {
+  World world;
+  const auto limit = [&](const std::string& rate) {
+    REQUIRE(world.configure(R"({"IntermediateCertTTL":"8760h","CSRMaxPerSecond":)" + rate + "}").ok());
+  };
+  const auto health = [&] { return env::TaskRegister::status(world.machine, "ca"); };
+  const auto keep_asking = [&](const std::string& service, Duration time) {
+    for (; time > 0s; time -= 10s) {
+      (void)world.ask(service);
+      world.simulation.run_for(10s);
+    }
+  };
+  limit("0.000001");
+  world.leaf("first");
+
+  SECTION("bursts are not") {
+    for (int burst = 0; burst < 3; ++burst) {
+      REQUIRE_FALSE(world.ask("web").ok());
+      keep_asking("web", 50s);
+      world.simulation.run_for(30s);
+      CHECK(health().ok());
+      world.simulation.run_for(30s);
+    }
+  }
+  SECTION("until nobody asks, or the certificate is signed") {
+    keep_asking("web", 80s);
+    CHECK_THAT(health().message(), Catch::Contains("CSRMaxPerSecond"));
+    world.simulation.run_for(1min);
+    CHECK(health().ok());
+    keep_asking("web", 10s);
+    CHECK(health().ok());
+    keep_asking("web", 70s);
+    CHECK_FALSE(health().ok());
+    limit("0");
+    world.leaf("other");
+    CHECK_FALSE(health().ok());
+    world.leaf("web");
+    CHECK(health().ok());
+  }
+  SECTION("a renewal has more time") {
+    world.simulation.run_for(66h);
+    keep_asking("first", 9min);
+    CHECK(health().ok());
+    keep_asking("first", 2min);
+    CHECK_FALSE(health().ok());
+  }
 }
 
 TEST_CASE("who waits for a certificate hears of its agent's end", "[mesh]") {
