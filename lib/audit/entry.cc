@@ -4,6 +4,7 @@
 #include <variant>
 
 #include "lib/audit/grants.h"
+#include "lib/audit/token_parameter.h"
 #include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/uuid.h"
 #include "lib/model/acl/acl.h"
@@ -16,25 +17,35 @@ bool is_refusal(const Status& status) {
   return acl::is_denial(status) && base::reason_of(status) != base::Reason::kAclsDisabled;
 }
 
-/// Abbreviates each UUID that follows `prefix`, which may be empty.
-void abbreviate_uuids(std::string& text, std::string_view prefix) {
+/// Abbreviates each UUID for which `is_secret` accepts the text before it.
+void abbreviate_uuids(std::string& text, bool (*is_secret)(std::string_view before)) {
   constexpr std::size_t kUuidBytes = 36;
-  for (std::size_t at = text.find(prefix); at < kMaxNameBytes; at = text.find(prefix, at + 1)) {
-    const std::string_view id = std::string_view(text).substr(at + prefix.size(), kUuidBytes);
-    if (base::is_uuid(id)) text.replace(at + prefix.size(), kUuidBytes, model::abbreviated(id));
+  for (std::size_t at = 0; at < kMaxNameBytes && at + kUuidBytes <= text.size(); ++at) {
+    const std::string_view before(text.data(), at), id(text.data() + at, kUuidBytes);
+    if (is_secret(before) && base::is_uuid(id)) text.replace(at, kUuidBytes, model::abbreviated(id));
   }
 }
 
-/// A secret is easily mistaken for the ID of an ACL record, or appended to a URL with the wrong separator.
+/// Whether the target is a session ID. Deleting an unknown session succeeds, so no result rules out a secret.
+bool targets_session(std::string_view operation) {
+  return operation == "session.delete" || operation == "session.renew";
+}
+
+/// A secret is easily mistaken for the ID of an ACL record or a session, or appended to a URL with the wrong
+/// separator.
 void hide_secrets(Event& event, bool succeeded) {
   model::Activity& activity = event.activity;
   for (std::string* name : {&activity.target, &event.datacenter, &event.permission})
-    for (const char* prefix : {"token=", "Token="}) abbreviate_uuids(*name, prefix);
-  if (succeeded || activity.target.empty()) return;
-  if (activity.may_name_secret) {
+    abbreviate_uuids(*name, ends_with_token_parameter);
+  for (model::Activity::Change& change : activity.changes) {
+    if (change.operation.starts_with("session.")) change.target = model::abbreviated(change.target);
+  }
+  const bool is_session = targets_session(activity.operation);
+  if ((succeeded && !is_session) || activity.target.empty()) return;
+  if (is_session || activity.may_name_secret) {
     activity.target = model::abbreviated(activity.target);
   } else if (activity.operation.starts_with("acl.") || event.request.find(" /v1/acl/") != std::string::npos) {
-    abbreviate_uuids(activity.target, {});
+    abbreviate_uuids(activity.target, [](std::string_view) { return true; });
   }
 }
 

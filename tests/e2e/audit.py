@@ -207,6 +207,12 @@ def check_secrets(leader, secret):
     for path in (f"acl/policy/{secret}%20", f"acl/role/{secret}/", f"kv/x?dc=dc1?token={secret}", f"kv/x&token={secret}"):
         ask("DELETE", path)
         ask("DELETE", path, token="")
+    for token in ROOT_TOKEN, "", "not-a-token":
+        for method, verb in ("PUT", "destroy"), ("PUT", "renew"), ("PUT", "monitor"), ("GET", "info"):
+            ask(method, f"session/{verb}/{secret}", token=token)
+        ask("PUT", "txn", [{"Session": {"Verb": "delete", "Session": {"ID": secret}}}], token)
+        ask("DELETE", f"kv/x&TOKEN%253D{secret}" if token == ROOT_TOKEN else f"kv/x&TOKEN={secret}", token=token)
+    line(f"{leader}.audit", operation="session.delete", target=secret[:8] + "...", accessor=ANONYMOUS)
     ask("PUT", "kv/after-secrets", "x")
     line(target="after-secrets")  # lines are written in the background
     for text in (secret, "not-a-token"):

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-#include "lib/foundation/base/strings.h"
+#include "lib/audit/token_parameter.h"
 #include "lib/foundation/base/uuid.h"
 #include "lib/frontend/http/path.h"
 #include "lib/model/activity.h"
@@ -11,21 +11,15 @@
 namespace discovery::http {
 namespace {
 
-constexpr std::array<std::string_view, 5> kSensitivePatterns{
-    "/v1/acl/token/", "/v1/agent/token/", "/v1/internal/ui/live/", "/v1/query/", "/v1/watch/"};
+constexpr std::array<std::string_view, 9> kSensitivePatterns{
+    "/v1/acl/token/",       "/v1/agent/token/",     "/v1/internal/ui/live/",
+    "/v1/query/",           "/v1/session/destroy/", "/v1/session/info/",
+    "/v1/session/monitor/", "/v1/session/renew/",   "/v1/watch/"};
 constexpr std::size_t kMaxLoggedBytes = 1024, kUuidBytes = 36;
 
 std::string unescaped_path(std::string_view path) {
   std::string decoded;
   return append_unescaped(decoded, path, false) ? decoded : std::string(path);
-}
-
-/// Whether the text ends like the start of a token parameter, which a wrong separator leaves in another
-/// value.
-bool names_token(std::string_view text) {
-  constexpr std::string_view kEscaped = "token%3d";
-  const std::string end = base::to_lower(text.substr(text.size() - std::min(text.size(), kEscaped.size())));
-  return end == kEscaped || end.ends_with("token=");
 }
 
 }  // namespace
@@ -51,7 +45,7 @@ std::string redacted(std::string_view text, std::string_view target) {
   }
   constexpr std::size_t kShortestSecret = 4;  // a shorter tail would match within ordinary words
   while (!text.empty() && shown.size() < kMaxLoggedBytes) {
-    const bool may_be_secret = hides_uuids || names_token(shown);
+    const bool may_be_secret = hides_uuids || audit::ends_with_token_parameter(shown);
     std::size_t hidden = may_be_secret && base::is_uuid(text.substr(0, kUuidBytes)) ? kUuidBytes : 0;
     if (hidden == 0 && tail.size() >= kShortestSecret && text.starts_with(tail)) hidden = tail.size();
     shown += hidden > 0 ? model::abbreviated(text.substr(0, hidden)) : std::string(1, text.front());
