@@ -399,6 +399,14 @@ def server_port():
             read_until(line := crowd.send(SERVER, 8300, calls, "127.0.1.2"), b"Last")
         time.sleep(1)  # between two checks of the tokens
         expect("the open ones", survivors(crowd, "127.0.1.2", {"shared": line}), ["shared"])
+    for number, method in enumerate(("Operator.RaftGetConfiguration", "Internal.KeyringOperation", "ACL.Learn")):
+        with step(f"nor does {method} with a valid token"), Crowd() as crowd:
+            source, lines = f"127.0.2.{number + 1}", {}
+            for token in ROOT_TOKEN, STRANGER:
+                calls = rpc_calls([(method, token), ("Last.Call", "")], Operation="list", Duration=60 * 10**9)
+                lines[token] = crowd.send(SERVER, 8300, calls, source)
+                read_until(lines[token], b"Last")
+            expect("the open ones", survivors(crowd, source, lines), [ROOT_TOKEN])
     with step("nor do the calls of a server"), Crowd() as crowd:
         read_until(line := crowd.send(SERVER, 8300, rpc_calls([("Status.Ping", "")]), SERVER), b"Ping")
         expect("the open ones", survivors(crowd, SERVER, {"calls": line}), ["calls"])

@@ -196,7 +196,8 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
       return fail(unknown_method(head_.method), Then::kClose);
     }
     std::vector<std::string> skipped;
-    AuditedCalls server(service_.server_, origin(method->name));
+    AuditedCalls server(service_.server_, origin(method->name),
+                        [this](const std::string& token) { present(token); });
     method->serve(server, {arguments, &skipped}, [weak = weak_from_this()](Result<std::string> reply) {
       const auto self = weak.lock();
       if (!self || self->ended_) return;
