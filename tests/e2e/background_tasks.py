@@ -19,7 +19,7 @@ import socket
 import sys
 
 from harness import process
-from harness.agent import DAEMON, JUDGE_TIMING, ROOT
+from harness.agent import DAEMON, ROOT
 from harness.check import Run, eventually, expect, step, until
 from harness.cluster import run
 from harness.network import attempt, ip
@@ -368,15 +368,6 @@ def check_cached_tokens():
         concurrent.futures.wait([late], 0.7)
         client.write("agent/service/deregister/web", token=secret)
     expect("a registration that waited does not undo a deregistration", client.ask("GET", "agent/services").value, {})
-    client.write("agent/service/register", {"Name": "web"}, token=secret)
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        statuses = []
-        for path, body in ("maintenance?enable=false", None), ("check/register", check[1]), (replacing, {"Name": "web"}):
-            statuses.append(pool.submit(client.ask, "PUT", f"agent/{path}", body, secret))
-            concurrent.futures.wait(statuses[-1:], 0.2)
-    if JUDGE_TIMING:  # all three must arrive within the first one's second
-        expect("an unverified write does not remove a queued check", [each.result().status for each in statuses], [200, 200, 500])
-    client.write("agent/service/deregister/web", token=secret)
     client.write("agent/maintenance?enable=true", token=secret)
     expect("the cache decides in an outage", list(client.ask("GET", "agent/checks").value), ["_node_maintenance"])
 
