@@ -23,7 +23,7 @@ import urllib.request
 
 from harness.agent import DAEMON
 from harness.check import PATIENCE, eventually, expect, workspace
-from harness.cluster import ADDRESSES, Server, leader
+from harness.cluster import ADDRESSES, PATIENT, Server, leader
 from harness.network import free_ports
 from rpc import pack
 from secure_cluster import PING, RAFT, context, logged, run
@@ -144,7 +144,7 @@ def check(root, agents, ports, https, provider):
     def writes(agent):
         eventually(f"s{agent.number} writes", lambda: agent.ask("PUT", f"/v1/kv/a?token={token}", "b")[0] == 200, 2 * PATIENCE)
 
-    eventually("a leader", lambda: leader(agents[:3]))
+    eventually("a leader", lambda: leader(agents[:3]), 2 * PATIENCE)
     writes(configured)
     expect("it has been told of ACLs", configured.ask("GET", "/v1/agent/self")[0] == 403)
     expect("it takes a check", configured.ask("PUT", f"/v1/agent/check/register?token={token}", '{"Name": "c", "TTL": "1h"}')[0] == 200)
@@ -186,7 +186,7 @@ def main():
                     claim_mappings = {{ sub = "node" }} claim_assertions = ["value.node == \\"${{node}}\\""] }} }} }}"""
         trusts = f'-hcl=tls {{ defaults {{ ca_file = "{root}/ca.pem" verify_outgoing = true }} internal_rpc {{ verify_server_hostname = true }} }}'
         key = re.search('encrypt = "(.*)"', (root / "client/agent.hcl").read_text())[1]
-        roles = [[f"-config-dir={root}/server-{number}", gives] for number in (1, 2, 3)] + [
+        roles = [[f"-config-dir={root}/server-{number}", gives, PATIENT] for number in (1, 2, 3)] + [
             [trusts, f"""-hcl=auto_config {{ enabled = true intro_token_file = "{root}/intro" dns_sans = ["server.dc1.consul"]
                          server_addresses = ["127.0.0.1:1", "{ADDRESSES[0]}"] }}"""],
             [trusts, f"-encrypt={key}", f"-retry-join={ADDRESSES[1]}", f"-https-port={https}",

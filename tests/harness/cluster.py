@@ -11,7 +11,7 @@ import time
 
 from .agent import DAEMON, PORT_NAMES, BaseAgent, port_flags
 from .check import PATIENCE, GiveUp, Run, eventually, step, workspace
-from .network import attempt, enter_new_network, enter_own_namespaces
+from .network import attempt, enter_new_network, enter_own_namespaces, free_ports
 from .process import Process
 
 # ---------------------------------------------------------------- on free ports
@@ -24,7 +24,7 @@ class Server(BaseAgent):
 
     def __init__(self, folder, number, ports, role=None):
         self.number, self.address, name = number, ADDRESSES[number], f"s{number}"
-        ports = dict(zip(PORT_NAMES, ports, strict=True), grpc_tls=8503)
+        ports = dict(zip(PORT_NAMES, ports, strict=True), grpc_tls=free_ports(1)[0])
         self.api, self.port, self.dns = self.address, ports["http"], ports["dns"]
         others = [f"-retry-join={address}:{ports['serf_lan']}" for address in ADDRESSES[:3] if address != self.address]
         flags = [*agent_flags(name, self.address, f"{folder}/{name}"), *port_flags(ports)]
