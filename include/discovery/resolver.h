@@ -81,7 +81,7 @@ struct ResolverOptions {
 /// The options of one call.
 struct Routing {
   std::uint64_t hash = 0;  ///< of its key, for consistent_hash(); see hash_of()
-  Duration timeout{};      ///< for all attempts; 0: the resolver's; negative: the time is up
+  Duration timeout{};      ///< for all attempts; 0 or less: the resolver's
   std::stop_token stop{};  ///< prevents further attempts; the call fails with kCancelled
   /// Applies as well as the timeout. It is compared with the clock once, when the call starts.
   std::optional<std::chrono::system_clock::time_point> deadline{};

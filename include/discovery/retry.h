@@ -61,7 +61,7 @@ struct CallAttempt {
 /// else has the default given here. An invalid member fails the call with kInvalidArgument and its name.
 struct RetryPolicy {
   std::optional<unsigned> attempts{};  ///< 1 to 16; default: ResolverOptions::attempts
-  /// 0: no separate limit. Default: half of the attempt's time, from 250 ms to 1 s, as long as the call has
+  /// 0: no separate limit. Default: half of the attempt's time, but at most 1 s, as long as the call has
   /// another attempt and another instance.
   std::optional<Duration> connect_timeout{};
   /// Limits each attempt, within the call's time. An idempotent call then retries timeouts. Default: 0, none.

@@ -18,20 +18,18 @@ CallState::CallState(detail::ResolverState& resolver, const Routing& routing,
       history_{.limit = plan_.attempts()} {}
 
 Status CallState::next(OpenAttempt& open, Duration pause) {
-  if (untried_) {  // retry() has just made the checks below.
-    assign(open, *std::exchange(untried_, std::nullopt));
-    return {};
-  }
   if (!invalid_.ok()) return invalid_;
   if (stopped()) return {Code::kCancelled, "the call was cancelled"};
   const Duration start = resolver_.now() + pause;
   // A call that has made an attempt returns that attempt's result instead of these errors.
   if (!plan_.allows_attempt(history_.count, start))
     return {Code::kDeadlineExceeded, "the deadline passed before the first attempt"};
-  auto picked =
-      resolver_.pick(routing_.hash, history_, plan_.needs_untried(start) ? Accept::kUntried : Accept::kAny);
+  if (untried_ && !resolver_.is_usable(*untried_)) release_untried();
+  const Accept worst = plan_.needs_untried(start) ? Accept::kUntried : Accept::kAny;
+  auto picked = untried_ ? Result<Picked>(*std::exchange(untried_, std::nullopt))
+                         : resolver_.pick(routing_.hash, history_, worst);
   if (!picked.ok()) return resolver_.explain(picked.status());
-  picked->began += pause;
+  picked->began = std::max(picked->began, start);
   assign(open, *std::move(picked));
   return {};
 }
@@ -122,22 +120,26 @@ std::optional<Duration> CallState::retry(const CallAttempt& ended) {
   const Duration now = resolver_.now();
   if (!plan_.note_end(ended, now) || stopped() || !plan_.allows_attempt(history_.count, now))
     return std::nullopt;
-  if (plan_.needs_untried(now)) {
+  if (plan_.needs_untried(now) && !untried_) {
     if (auto picked = resolver_.pick(routing_.hash, history_, Accept::kUntried); picked.ok())
       untried_ = *std::move(picked);
   }
   const auto pause = plan_.pause(history_.count, plan_.needs_untried(now) && !untried_, now, jitter_.next());
   if (pause)
     history_.over_budget = !resolver_.spend(&ResolverStats::retries, &ResolverStats::refused_retries, now);
-  // The pick is kept only for an immediate retry, because its instance may leave during a pause.
-  if (untried_ && (pause != Duration::zero() || history_.over_budget))
-    resolver_.done(*std::exchange(untried_, std::nullopt), {.known = false});
+  if (!pause || history_.over_budget) release_untried();
   // A first attempt at another tier multiplies no tier's load.
   if (history_.over_budget && history_.further_tier() >= resolver_.sources.size()) return std::nullopt;
   return pause;
 }
 
+void CallState::release_untried() noexcept {
+  if (untried_ && !resolver_.process.inherited())
+    resolver_.done(*std::exchange(untried_, std::nullopt), {.known = false});
+}
+
 void CallState::finish(const CallAttempt& last) {
+  release_untried();
   if (is_failure(plan_.outcome_of(last))) resolver_.count(&ResolverStats::failures);
 }
 

@@ -24,6 +24,9 @@ class CallState {
   /// Counts the call in `counter`. `resolver` and `routing` must outlive this.
   CallState(detail::ResolverState& resolver, const Routing& routing, detail::ResolverState::Counter counter,
             std::stop_token operation_stop = {});
+  ~CallState() { release_untried(); }
+  CallState(const CallState&) = delete;
+  CallState& operator=(const CallState&) = delete;
 
   const RetryPlan& plan() const { return plan_; }
   /// Whether the driver has to wait for the watch's first view.
@@ -45,13 +48,14 @@ class CallState {
   /// Ends an attempt that was stopped or not made.
   void abandon(OpenAttempt& open, Status status, Evidence evidence = Evidence::kNone) const noexcept;
 
-  /// The pause before the next attempt; empty if there is none. If it is 0, next() must follow at once.
+  /// The pause before the next attempt; empty if there is none.
   std::optional<Duration> retry(const CallAttempt& ended);
   /// Counts the call's result. Without an attempt, `last` has only a status.
   void finish(const CallAttempt& last);
 
  private:
   void assign(OpenAttempt& open, Picked picked);
+  void release_untried() noexcept;
   void report(const OpenAttempt& open, const CallOutcome& outcome) const noexcept;
   bool stopped() const { return routing_.stop.stop_requested() || operation_stop_.stop_requested(); }
 

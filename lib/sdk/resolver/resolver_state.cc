@@ -139,6 +139,15 @@ resolver::InstanceRecord& ResolverState::record_of(Tier& tier, const Pick& pick,
   return record;
 }
 
+bool ResolverState::is_usable(const Picked& picked) const noexcept try {
+  const std::shared_ptr<const Instances> view = sources[picked.tier]().value;
+  if (!view || std::ranges::find(*view, picked.instance) == view->end()) return false;
+  const std::lock_guard lock(mutex_);
+  return !picked.record->ejected;
+} catch (...) {  // The next pick reports a source that throws.
+  return false;
+}
+
 void ResolverState::done(const Picked& picked, CallOutcome outcome, const Status& status) noexcept {
   const std::lock_guard lock(mutex_);
   Tier& tier = tiers_[picked.tier];

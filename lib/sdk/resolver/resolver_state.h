@@ -86,6 +86,8 @@ class ResolverState {
   /// Fails with kUnavailable, or with kInternal if a source throws.
   Result<resolver::Picked> pick(std::uint64_t hash, const resolver::AttemptHistory& history,
                                 resolver::Accept worst);
+  /// Whether an earlier pick's instance is unchanged and not ejected. Searches the view.
+  bool is_usable(const resolver::Picked& picked) const noexcept;
   /// Ends a pick. `status` is the cause if this ejects the instance.
   void done(const resolver::Picked& picked, CallOutcome outcome, const Status& status = {}) noexcept;
   /// Records that a hedge has overtaken an open attempt, and returns the instance's consecutive losses.

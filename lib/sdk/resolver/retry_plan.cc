@@ -9,8 +9,7 @@
 namespace discovery::resolver {
 namespace {
 
-/// The range of the default connect timeout. A shorter one would fail healthy instances on other continents.
-constexpr Duration kMinConnect = std::chrono::milliseconds(250), kMaxConnect = std::chrono::seconds(1);
+constexpr Duration kMaxDefaultConnect = std::chrono::seconds(1);
 constexpr Duration kDefaultMaxBackoff = std::chrono::seconds(1);
 
 template <class T>
@@ -55,8 +54,8 @@ RetryPlan::RetryPlan(const ResolverOptions& options, const Routing& routing, Dur
       idempotent_(either(routing.retry.idempotent, options.retry.idempotent)),
       retries_timeouts_(options.retry_deadline_exceeded) {
   Duration timeout =
-      routing.timeout != Duration::zero() ? routing.timeout : std::max(options.timeout, Duration::zero());
-  if (timeout < Duration::zero() || (routing.deadline && *routing.deadline <= wall)) {
+      routing.timeout > Duration::zero() ? routing.timeout : std::max(options.timeout, Duration::zero());
+  if (routing.deadline && *routing.deadline <= wall) {
     deadline_ = now;
     return;
   }
@@ -74,7 +73,7 @@ void RetryPlan::limit(CallAttempt& attempt, bool has_alternative, Duration now) 
   attempt.timeout = shorter(left(now), attempt_timeout_);
   Duration connect = connect_timeout_.value_or(Duration());
   if (!connect_timeout_ && has_alternative && attempt.number < attempts_)
-    connect = std::max(shorter(attempt.timeout / 2, kMaxConnect), kMinConnect);
+    connect = shorter(attempt.timeout / 2, kMaxDefaultConnect);
   attempt.connect_timeout = connect > Duration::zero() ? shorter(connect, attempt.timeout) : Duration();
 }
 

@@ -37,7 +37,7 @@ TEST_CASE("by default, connecting is cut short only if the call can go elsewhere
   };
   CHECK(limit(9, 0s) == 1s);
   CHECK(limit(9, 1s) == 500ms);
-  CHECK(limit(9, 300ms) == 250ms);
+  CHECK(limit(9, 200ms) == 100ms);
   CHECK(limit(9, 1s, 2) == 0s);
   CHECK(limit(1, 1s) == 0s);
 }
@@ -46,11 +46,19 @@ TEST_CASE("a call without time makes no attempt", "[retry]") {
   const Driver driver = GENERATE(Driver::kBlocking, Driver::kAsync, Driver::kHedged, Driver::kLease);
   using Time = std::chrono::system_clock::time_point;
   Calls calls(2);
-  for (const Routing& routing : {Routing{.timeout = -1ns}, {.deadline = Time()}, {.deadline = Time::min()}}) {
+  for (const Routing& routing : {Routing{.deadline = Time()}, {.deadline = Time::min()}}) {
     CHECK(calls.call(driver, failing(Code::kNotFound), routing).empty());
     if (driver != Driver::kLease) CHECK(calls.result.code() == Code::kDeadlineExceeded);
   }
   CHECK(calls.call(driver, failing(Code::kNotFound), {.deadline = Time::max()}).at(0).timeout == 0s);
+}
+
+TEST_CASE("a negative timeout selects the resolver's", "[retry]") {
+  const Driver driver = GENERATE(Driver::kBlocking, Driver::kAsync, Driver::kHedged, Driver::kLease);
+  for (const Duration timeout : {0s, 5s}) {
+    Calls calls(2, {.timeout = timeout});
+    CHECK(calls.call(driver, failing(Code::kNotFound), {.timeout = -1s}).at(0).timeout == timeout);
+  }
 }
 
 TEST_CASE("idempotency and the classifier decide what is retried", "[retry]") {
@@ -103,7 +111,8 @@ TEST_CASE("retries pause for the backoff and for retry_after", "[retry]") {
 
 TEST_CASE("retry_after makes round robin skip no instance", "[retry]") {
   const Driver driver = GENERATE(Driver::kBlocking, Driver::kAsync, Driver::kHedged, Driver::kLease);
-  Calls calls(3);
+  const Duration backoff = GENERATE(0us, 10us);
+  Calls calls(3, {.retry = {.backoff = backoff}});
   std::map<std::string, int> received;
   for (int i = 0; i < 20; ++i) {
     calls.call(driver, [&](CallAttempt& attempt) {
@@ -113,6 +122,21 @@ TEST_CASE("retry_after makes round robin skip no instance", "[retry]") {
   }
   CHECK(received["i1"] == 10);
   CHECK(received["i2"] == 10);
+}
+
+TEST_CASE("a retry gives up its instance if that leaves or the call stops during the pause", "[retry]") {
+  Calls calls(3, {.retry = {.attempts = 2, .backoff = 100ms}});
+  const bool stops = GENERATE(false, true);
+  std::stop_source stop;
+  const auto interfere = [&] {
+    calls.view = fleet::view({fleet::instance("new")});
+    if (stops) stop.request_stop();
+  };
+  calls.timers->after(1ms, interfere, {});
+  const auto made = calls.call(Driver::kAsync, failing(Code::kUnavailable, 1s), {.stop = stop.get_token()});
+  CHECK((stops ? made.size() == 1 : made.at(1).instance->id == "new"));
+  for (const Metric& metric : calls.resolver.metrics())
+    if (metric.name == "resolver.open_attempts") CHECK(metric.value == 0);
 }
 
 TEST_CASE("a pause outlives its resolver, and ends with a stop request", "[retry]") {
