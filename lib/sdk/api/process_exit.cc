@@ -1,5 +1,7 @@
 #include "lib/sdk/api/process_exit.h"
 
+#include <unistd.h>
+
 #include <atomic>
 #include <chrono>
 #include <cstdlib>
@@ -23,8 +25,9 @@ namespace {
 struct LiveAgents {
   struct Entry {
     std::shared_ptr<AgentCore> core;
-    std::mutex mutex;            ///< held while `stop` runs
-    std::function<void()> stop;  ///< null once the agent is being destroyed
+    std::shared_ptr<ObserverQueue> changes;  ///< null without an observer
+    std::mutex mutex;                        ///< held while `stop` runs
+    std::function<void()> stop;              ///< null once the agent is being destroyed
   };
   const base::ForkMark process{};
   std::mutex mutex{};  ///< guards `entries`
@@ -58,7 +61,20 @@ bool run_on_loop(AgentCore& core, std::chrono::steady_clock::time_point deadline
   return result.wait_until(deadline) == std::future_status::ready;
 }
 
+/// An observer may use globals that are destroyed before its agent.
+void close_observers() {
+  for (const auto& entry : live_agents().list())
+    if (entry->changes) entry->changes->close(Agent::kStopGrace);
+}
+
+/// A thread-local object of the main thread. Unlike an atexit() function, it also precedes the globals that
+/// were constructed after the first agent.
+struct ExitOnMainThread {
+  ~ExitOnMainThread() { close_observers(); }
+};
+
 void flush_live_agents() {
+  close_observers();
   const auto deadline = std::chrono::steady_clock::now() + Agent::kStopGrace;
   for (const auto& entry : live_agents().list()) {
     const auto flush = [](AgentCore& core, UniqueFunction<void()> done) {
@@ -103,15 +119,20 @@ struct ExitOnLoop {
 
 }  // namespace
 
-void add_exit_handling(std::shared_ptr<AgentCore> core, node::StackThread& thread) {
+void add_exit_handling(std::shared_ptr<AgentCore> core, node::StackThread& thread,
+                       std::shared_ptr<ObserverQueue> changes) {
   [[maybe_unused]] static const int registered = std::atexit(flush_live_agents);
   tls::call_before_cleanup(stop_live_agents);
+  if (changes && ::gettid() == ::getpid()) {
+    thread_local const ExitOnMainThread guard;
+  }
   (void)core->post([agent = std::weak_ptr(core), &thread] {
     thread_local const ExitOnLoop guard{agent, thread};
     if (const auto running = agent.lock(); running->in_process()) running->defer_completions();
   });
   const auto entry = std::make_shared<LiveAgents::Entry>();
   entry->core = std::move(core);
+  entry->changes = std::move(changes);
   entry->stop = [&thread] { thread.join(); };
   const std::lock_guard lock(live_agents().mutex);
   live_agents().entries.push_back(entry);

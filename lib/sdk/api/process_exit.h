@@ -9,11 +9,13 @@
 
 #include "lib/agent/stack/stack_thread.h"
 #include "lib/sdk/api/agent_core.h"
+#include "lib/sdk/api/observer_queue.h"
 
 namespace discovery::api {
 
-/// `thread` is the agent's. Threads: any.
-void add_exit_handling(std::shared_ptr<AgentCore> core, node::StackThread& thread);
+/// `thread` is the agent's. `changes`, unless null, is closed before globals are destroyed. Threads: any.
+void add_exit_handling(std::shared_ptr<AgentCore> core, node::StackThread& thread,
+                       std::shared_ptr<ObserverQueue> changes);
 /// Waits if exit() is stopping the agent on another thread. Threads: any.
 void remove_exit_handling(const AgentCore& core);
 

@@ -56,7 +56,8 @@ Result<std::unique_ptr<RunningAgent>> RunningAgent::start(const AgentOptions& op
   node::MakeStack make = stack_maker(options, self->changes_, {.on_fatal = environment.on_fatal, .log = log});
   if (Status status = self->begin_in(environment, std::move(make)); !status.ok()) return status;
   self->follow(std::move(files));
-  if (self->thread_) add_exit_handling(self->core_, *self->thread_);
+  if (self->thread_)
+    add_exit_handling(self->core_, *self->thread_, options.observer ? self->changes_ : nullptr);
   return self;
 }
 

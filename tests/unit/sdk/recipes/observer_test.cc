@@ -1,6 +1,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <cstdlib>
 #include <future>
 #include <mutex>
 #include <stdexcept>
@@ -136,6 +137,28 @@ TEST_CASE("a stopping agent delivers its last changes and releases the observer"
   CHECK(log->changes.back().cause.code() == Code::kCancelled);
   CHECK_FALSE(Agent::start({.mode = Mode::kRemote, .remote_urls = {}, .observer = log}).ok());
   CHECK(log.use_count() == 1);
+}
+
+TEST_CASE("a global agent does not call its observer while globals are destroyed", "[observer]") {
+  struct Globals {
+    ~Globals() {
+      leadership.reset();
+      agent.reset();
+      ::_exit(log->of("leader") == ChangeKinds{ChangeKind::kTermStarted} ? 0 : 1);
+    }
+    std::shared_ptr<ChangeLog> log = std::make_shared<ChangeLog>();
+    std::unique_ptr<Agent> agent = value_of(Agent::start({.observer = log}));
+    std::optional<Leadership> leadership = lead_until_stopped(*agent, "leader");
+  };
+  const pid_t child = ::fork();
+  REQUIRE(child >= 0);
+  if (child == 0) {
+    static Globals globals;
+    (void)eventually([] { return !globals.log->of("leader").empty(); });
+    std::exit(2);  // NOLINT(concurrency-mt-unsafe): what is tested
+  }
+  int status = -1;
+  CHECK((::waitpid(child, &status, 0) == child && status == 0));
 }
 
 TEST_CASE("a blocked observer holds up neither the agent, nor its end, nor a forked child", "[observer]") {
