@@ -131,6 +131,24 @@ TEST_CASE("a saved configuration follows a token rotation", "[saved_config]") {
   CHECK(*value_of(program.restart()).value == 7);
 }
 
+TEST_CASE("a deletion after a restart and a token rotation ends a saved configuration", "[saved_config]") {
+  ConfiguredProgram program;
+  CAPTURE(program.remote, program.by_prefix);
+  program.has_default = false;
+  program.set("seven");
+  (void)program.restart();
+  program.world.run_for(1min);
+  program.create_token();
+  value_of(program.world.wait(program.agent->set_token(program.options.token)));
+  value_of(program.world.wait(program.server->kv().erase("app/limit")));
+  program.world.run_for(10s);
+  program.set("eight");
+  program.world.crash(std::move(program.server));
+  CHECK_FALSE(program.restart().ok());
+  program.options.token = "root";
+  CHECK_FALSE(program.restart().ok());
+}
+
 TEST_CASE("a saved configuration ends with its token", "[saved_config]") {
   ConfiguredProgram program;
   program.create_token();
