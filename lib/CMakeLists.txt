@@ -106,4 +106,4 @@ discovery_module(node BACKEND DEPENDS audit auth base ca client cloud codec conf
 set_source_files_properties(sdk/embedded/fixture.cc sdk/embedded/sim_scheduler.cc sdk/embedded/simulation.cc
                             PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 discovery_module(sdk/embedded BACKEND DEPENDS api audit base cloud config dial env filter health local metrics model node probes proxy proxycfg
-                 raft remote rpc sim stack tls)
+                 raft remote resolver rpc sim stack tls)

@@ -268,7 +268,7 @@ class DISCOVERY_EXPORT Resolver {
   }
 
   std::vector<Source> sources() const;
-  /// The watch's executor while its first view is missing, and otherwise null.
+  /// A fixture's executor, or the watch's while its first view is missing, and otherwise null.
   std::shared_ptr<Executor> awaited_executor() const;
   Status run(const Attempt& attempt, const Routing& routing);
   static void run_async(std::shared_ptr<Owner> owner, AsyncAttempt attempt,

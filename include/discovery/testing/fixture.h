@@ -18,6 +18,7 @@ namespace discovery::testing::inline v0 {
 ///
 /// Each change advances time by about 100 ms, so that watches have delivered it when the call returns. get()
 /// on an agent's operation advances time too, and fails with kDeadlineExceeded after a virtual hour.
+/// A Resolver of an agent's watch uses virtual time likewise, and takes its seed from the simulation.
 ///
 /// Threads: as Simulation. Do not make changes in a callback.
 class DISCOVERY_EXPORT Fixture : public Simulation {

@@ -25,6 +25,8 @@ class Simulator {
   /// Lets virtual time pass until `reached` is true, and returns whether it is. Returns at once inside an
   /// event. `limit` may be Duration::max().
   virtual bool wait(const std::function<bool()>& reached, Duration limit) = 0;
+  /// Returns `executor` for a watch on `machine`, so that a Resolver of that watch finds the simulation.
+  virtual std::shared_ptr<Executor> for_watch(std::shared_ptr<Executor> executor, env::Env& machine) = 0;
 
   /// Set by Executor::may_wait(): this thread will block on the next operation that it starts.
   static Simulator*& awaiting() noexcept {

@@ -17,6 +17,11 @@ namespace discovery::api {
 
 inline Status agent_stopped() { return {Code::kCancelled, "the agent has stopped"}; }
 
+inline std::shared_ptr<Executor> watch_executor(const AgentCore& core) {
+  const auto simulator = core.simulator();
+  return simulator ? simulator->for_watch(core.executor(), *core.parts().env) : core.executor();
+}
+
 /// Feeds the channel of a watch, as long as its handle lives. Threads: the loop's.
 template <class T>
 class ChannelSource : public Attached {
@@ -26,8 +31,8 @@ class ChannelSource : public Attached {
       : core_(std::move(core)),
         tracker_(base::StateTracker::watch(core_->observer(), subject)),
         channel_(std::make_shared<detail::Channel>(
-            core_->executor(), std::make_shared<detail::PublishedView<T>>(
-                                   View<T>{{.live = false}, std::make_shared<const T>()}))) {}
+            watch_executor(*core_), std::make_shared<detail::PublishedView<T>>(
+                                        View<T>{{.live = false}, std::make_shared<const T>()}))) {}
   ChannelSource(const ChannelSource&) = delete;
   ChannelSource& operator=(const ChannelSource&) = delete;
 

@@ -5,8 +5,51 @@
 #include <utility>
 
 #include "lib/foundation/base/signal_mask.h"
+#include "lib/sdk/resolver/virtual_time.h"
 
 namespace discovery::api {
+
+class SimScheduler::MachineTime final : public resolver::VirtualTime {
+ public:
+  MachineTime(SimScheduler& scheduler, env::Env& machine)
+      : scheduler_(scheduler), machine_(static_cast<env::SimEnv&>(machine)) {}
+
+  Duration monotonic() override { return machine_.clock().monotonic(); }
+  std::chrono::system_clock::time_point wall() override { return machine_.clock().wall(); }
+  void after(Duration delay, std::function<void()> task, std::stop_token /*obsolete*/) override {
+    env::DelayedTasks& tasks = scheduler_.delayed_.try_emplace(machine_.address(), machine_).first->second;
+    tasks.run_after(std::min<Duration>(delay, std::chrono::years(100)), std::move(task));  // no overflow
+  }
+
+  void post(std::function<void()> task) override { machine_.post(std::move(task)); }
+  bool running_in_this_thread() const noexcept override { return true; }
+  Status may_wait() override {
+    if (!scheduler_.allows_blocking()) return Executor::may_wait();
+    awaiting() = &scheduler_;
+    return {};
+  }
+
+  std::uint64_t draw_seed() override { return machine_.random().next(); }
+  bool simulates_waits() const override { return scheduler_.test_may_block_ || scheduler_.allows_blocking(); }
+  bool take_awaited() override { return std::exchange(awaiting(), nullptr) != nullptr; }
+  bool wait(const std::function<bool()>& reached, Duration limit) override {
+    return scheduler_.wait(reached, limit);
+  }
+
+ private:
+  SimScheduler& scheduler_;
+  env::SimEnv& machine_;
+};
+
+std::shared_ptr<TimerClock> SimScheduler::timers(env::Env& machine) {
+  const auto time = std::make_shared<MachineTime>(*this, machine);
+  return MachineTime::attach<TimerClock>(time, time);
+}
+
+std::shared_ptr<Executor> SimScheduler::for_watch(std::shared_ptr<Executor> executor, env::Env& machine) {
+  if (!test_may_block_) return executor;  // Outside a fixture, resolvers may be used on real threads.
+  return MachineTime::attach(std::move(executor), std::make_shared<MachineTime>(*this, machine));
+}
 
 bool SimScheduler::run_until(const std::function<bool()>& reached, Duration limit) {
   if (current_ != nullptr) return wait(reached, limit);
@@ -30,6 +73,7 @@ void SimScheduler::finish() {
   finishing_ = true;
   while (run_next_thread()) {
   }
+  std::exchange(delayed_, {}).clear();
 }
 
 void SimScheduler::start_thread(env::Env& machine, std::function<void()> body) {

@@ -4,9 +4,14 @@
 #include <condition_variable>
 #include <functional>
 #include <list>
+#include <map>
+#include <memory>
 #include <mutex>
 #include <thread>
 
+#include <discovery/timer_clock.h>
+
+#include "lib/foundation/env/loop_tasks.h"
 #include "lib/foundation/sim/sim_env.h"
 #include "lib/sdk/api/simulator.h"
 
@@ -25,14 +30,18 @@ class SimScheduler final : public Simulator {
   void allow_blocking_test() noexcept { test_may_block_ = true; }
   /// As env::Simulation::run_until().
   bool run_until(const std::function<bool()>& reached, Duration limit);
-  /// Ends all waits and joins the threads. Call it before the world is destroyed.
+  /// Ends all waits, joins the threads and drops the timers. Call it before the world is destroyed.
   void finish();
+  /// See testing::Simulation::timers().
+  std::shared_ptr<TimerClock> timers(env::Env& machine);
 
   void start_thread(env::Env& machine, std::function<void()> body) override;
   bool allows_blocking() const override { return current_ != nullptr || (test_may_block_ && !advancing_); }
   bool wait(const std::function<bool()>& reached, Duration limit) override;
+  std::shared_ptr<Executor> for_watch(std::shared_ptr<Executor> executor, env::Env& machine) override;
 
  private:
+  class MachineTime;
   struct Thread {
     env::SimEnv* machine = nullptr;
     std::function<bool()> is_ready;  ///< empty once it has ended
@@ -46,6 +55,7 @@ class SimScheduler final : public Simulator {
 
   env::Simulation& world_;
   std::list<Thread> threads_;
+  std::map<std::string, env::DelayedTasks> delayed_;  ///< by the address of the machine
   bool test_may_block_ = false;
   bool advancing_ = false;
   bool finishing_ = false;

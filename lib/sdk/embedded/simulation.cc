@@ -1,4 +1,3 @@
-#include <algorithm>
 #include <array>
 #include <map>
 #include <string_view>
@@ -34,20 +33,6 @@ class TurnExecutor final : public Executor {
   env::Env& env_;
 };
 
-class MachineTimers final : public TimerClock {
- public:
-  MachineTimers(Clock& clock, env::DelayedTasks& tasks) : clock_(clock), tasks_(tasks) {}
-  Duration monotonic() override { return clock_.monotonic(); }
-  std::chrono::system_clock::time_point wall() override { return clock_.wall(); }
-  void after(Duration delay, std::function<void()> task, std::stop_token /*obsolete*/) override {
-    tasks_.run_after(std::min<Duration>(delay, std::chrono::years(100)), std::move(task));  // no overflow
-  }
-
- private:
-  Clock& clock_;
-  env::DelayedTasks& tasks_;
-};
-
 std::string_view name_of(Level level) {
   constexpr std::array<std::string_view, 5> kNames = {"TRACE", "DEBUG", "INFO", "WARN", "ERROR"};
   return kNames[static_cast<std::size_t>(level)];
@@ -78,7 +63,6 @@ class Simulation::Impl {
   env::Simulation world;
   const std::shared_ptr<api::SimScheduler> scheduler = std::make_shared<api::SimScheduler>(world);
   std::map<std::string, env::SimEnv*> machines;
-  std::map<std::string, env::DelayedTasks> delayed;  // by machine
 };
 
 Simulation::Simulation(std::uint64_t seed) : impl_(std::make_unique<Impl>(seed)) {}
@@ -119,8 +103,7 @@ bool Simulation::run_until(const std::function<bool()>& reached, Duration limit)
 std::uint64_t Simulation::trace() const noexcept { return impl_->world.trace(); }
 
 std::shared_ptr<TimerClock> Simulation::timers(const std::string& machine) {
-  env::SimEnv& env = impl_->machine(machine);
-  return std::make_shared<MachineTimers>(env.clock(), impl_->delayed.try_emplace(machine, env).first->second);
+  return impl_->scheduler->timers(impl_->machine(machine));
 }
 
 void Simulation::set_link(const Link& link) { impl_->world.set_link(to_options(link)); }

@@ -99,8 +99,6 @@ struct Resolver::AsyncCall : std::enable_shared_from_this<AsyncCall> {
 
   /// Waits for the first view, the timeout, or a stop request.
   void begin() {
-    if (hedge_delay && state.plan().idempotent() == false)
-      return done(invalid_argument("call_hedged: RetryPolicy::idempotent must not be false"), nullptr);
     if (!state.awaits_view()) return next();
     Async<View<Instances>> first = owner->first();
     const auto self = shared_from_this();
@@ -119,7 +117,20 @@ struct Resolver::AsyncCall : std::enable_shared_from_this<AsyncCall> {
       wait->end_after(*owner->timers, left);
   }
 
-  void next() { next(Lock(mutex)); }
+  /// Advances the simulation until the call has completed, because get() cannot.
+  void complete_in_virtual_time() {
+    if (owner->virtual_time->wait([this] { return !done; }, Duration::max())) return;
+    Lock lock(mutex);
+    if (decided) return;
+    no_attempt.status = {Code::kDeadlineExceeded, "the call did not complete within the virtual time limit"};
+    last = &no_attempt;
+    decide(std::move(lock));
+    stop_attempts.request_stop();
+  }
+
+  void next() {
+    if (Lock lock(mutex); !decided) next(std::move(lock));
+  }
 
   void next(Lock lock) {
     auto started = std::make_unique<Started>();
@@ -290,13 +301,17 @@ struct Resolver::AsyncCall : std::enable_shared_from_this<AsyncCall> {
 void Resolver::run_async(std::shared_ptr<Owner> owner, AsyncAttempt attempt,
                          std::optional<Duration> hedge_delay, const Routing& routing,
                          const std::stop_token& stop, ResultDone done) {
+  const bool is_awaited = owner->virtual_time && owner->virtual_time->take_awaited();
   if (routing.final_attempt != nullptr) *routing.final_attempt = {};
   if (owner->process.inherited()) return done(owner->status(), nullptr);
   if (hedge_delay && *hedge_delay <= Duration::zero())
     return done(invalid_argument("call_hedged: delay must be positive"), nullptr);
-  std::make_shared<AsyncCall>(std::move(owner), std::move(attempt), hedge_delay, routing, stop,
-                              std::move(done))
-      ->begin();
+  const auto call = std::make_shared<AsyncCall>(std::move(owner), std::move(attempt), hedge_delay, routing,
+                                                stop, std::move(done));
+  if (hedge_delay && call->state.plan().idempotent() == false)
+    return call->done(invalid_argument("call_hedged: RetryPolicy::idempotent must not be false"), nullptr);
+  call->begin();
+  if (is_awaited) call->complete_in_virtual_time();
 }
 
 }  // namespace discovery::inline v0

@@ -14,7 +14,7 @@ namespace {
 /// Waits until there is a first view, unless that would deadlock. A `timeout` of 0 is unlimited.
 void wait_for_view(detail::ResolverState& owner, Duration timeout, const std::stop_token& stop) {
   Async<View<Instances>> first = owner.first();
-  if (first.executor() && !first.executor()->may_wait().ok()) return;
+  if (!owner.simulates_waits() && first.executor() && !first.executor()->may_wait().ok()) return;
   struct Arrival {
     std::mutex mutex;
     std::condition_variable_any arrived;
@@ -28,7 +28,11 @@ void wait_for_view(detail::ResolverState& owner, Duration timeout, const std::st
   });
   std::unique_lock lock(arrival->mutex);
   const auto is_there = [&] { return arrival->first.has_value(); };
-  if (timeout > Duration::zero()) {
+  if (owner.simulates_waits()) {
+    lock.unlock();
+    owner.virtual_time->wait([&] { return is_there() || stop.stop_requested(); },
+                             timeout > Duration::zero() ? timeout : Duration::max());
+  } else if (timeout > Duration::zero()) {
     arrival->arrived.wait_for(lock, stop, timeout, is_there);
   } else {
     arrival->arrived.wait(lock, stop, is_there);
@@ -36,8 +40,12 @@ void wait_for_view(detail::ResolverState& owner, Duration timeout, const std::st
   if (arrival->first) owner.note_first(*arrival->first);
 }
 
-void sleep_unless_stopped(Duration pause, const std::stop_token& stop) {
+void sleep_unless_stopped(const detail::ResolverState& owner, Duration pause, const std::stop_token& stop) {
   if (pause <= Duration::zero()) return;
+  if (owner.virtual_time) {
+    owner.virtual_time->wait([&] { return stop.stop_requested(); }, pause);
+    return;
+  }
   std::mutex mutex;
   std::unique_lock lock(mutex);
   std::condition_variable_any().wait_for(lock, stop, pause, [] { return false; });
@@ -82,7 +90,7 @@ struct SequentialCall {
       close(std::move(status));
       const auto pause = state.retry(current.attempt);
       if (!pause) break;
-      sleep_unless_stopped(*pause, routing.stop);
+      sleep_unless_stopped(owner, *pause, routing.stop);
     }
     state.finish(current.attempt);
     return current.attempt.status;
@@ -174,6 +182,7 @@ Status Resolver::run(const Attempt& attempt, const Routing& routing) {
 std::vector<Resolver::Source> Resolver::sources() const { return owner_->sources; }
 
 std::shared_ptr<Executor> Resolver::awaited_executor() const {
+  if (owner_->simulates_waits()) return owner_->virtual_time;
   if (owner_->has_first() || owner_->process.inherited()) return nullptr;
   const Meta meta = owner_->sources.front()().meta;
   return meta.live || meta.index > 0 ? nullptr : owner_->first().executor();

@@ -14,6 +14,7 @@ namespace {
 using resolver::Accept;
 using resolver::AttemptHistory;
 using resolver::Picked;
+using resolver::VirtualTime;
 
 /// After so many consecutive failures a source gets one call per interval, as long as another one can serve.
 constexpr unsigned kFailuresToSuspend = 5;
@@ -25,6 +26,16 @@ std::uint64_t seed_of(const ResolverOptions& options) try {
   return options.seed != 0 ? options.seed : env::SystemRandom().next();
 } catch (const std::system_error&) {  // it only has to differ between processes
   return static_cast<std::uint64_t>(std::chrono::steady_clock::now().time_since_epoch().count());
+}
+
+/// Takes the timers and the seed from the simulation of the watch or the timers, if there is one.
+ResolverOptions with_simulated_defaults(ResolverOptions options, const ResolverState::First& first) {
+  const auto of_watch = first ? VirtualTime::of(first().executor()) : nullptr;
+  if (of_watch && !options.timers) options.timers = VirtualTime::attach<TimerClock>(of_watch, of_watch);
+  const auto time = of_watch ? of_watch : VirtualTime::of(options.timers);
+  if (!time) return options;
+  if (options.seed == 0) options.seed = time->draw_seed();
+  return options;
 }
 
 std::vector<Resolver::Source> all_sources(Resolver::Source primary, std::vector<Resolver::Source> failover) {
@@ -39,8 +50,9 @@ Status no_instance() { return {Code::kUnavailable, "no instance of the service i
 ResolverState::ResolverState(Resolver::Source source, First first_view, BalancerPtr pattern,
                              ResolverOptions given)
     : first(std::move(first_view)),
-      options(std::move(given)),
+      options(with_simulated_defaults(std::move(given), first)),
       sources(all_sources(std::move(source), options.failover)),
+      virtual_time(VirtualTime::of(options.timers)),
       timers(options.timers ? options.timers : resolver::make_timer_threads()),
       clock(options.clock ? options.clock : timers),
       invalid_(pattern && !pattern->options_status().ok() ? pattern->options_status()

@@ -14,6 +14,7 @@
 #include "lib/foundation/base/draw.h"
 #include "lib/foundation/base/fork_mark.h"
 #include "lib/sdk/resolver/retry_plan.h"
+#include "lib/sdk/resolver/virtual_time.h"
 
 namespace discovery::resolver {
 
@@ -75,6 +76,7 @@ class ResolverState {
   ResolverState(Resolver::Source source, First first_view, BalancerPtr pattern, ResolverOptions given);
 
   Duration now() const { return clock->monotonic(); }
+  bool simulates_waits() const { return virtual_time && virtual_time->simulates_waits(); }
   /// See Resolver::status().
   Status status() const;
   /// Whether calls need not wait for `first`.
@@ -109,6 +111,7 @@ class ResolverState {
   const First first;  ///< waits for the source's first view; null: it has one
   const ResolverOptions options;
   const std::vector<Resolver::Source> sources;  ///< by tier
+  const std::shared_ptr<resolver::VirtualTime> virtual_time;  ///< null unless `timers` are simulated
   const std::shared_ptr<TimerClock> timers;
   const std::shared_ptr<Clock> clock;
   /// Made in advance, because Lease::done() must not allocate.

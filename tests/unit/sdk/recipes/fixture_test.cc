@@ -1,4 +1,5 @@
 #include <stdexcept>
+#include <thread>
 
 #include <discovery/lock.h>
 #include <discovery/resolver.h>
@@ -46,6 +47,86 @@ TEST_CASE("a fixture names mistakes and does not hang", "[fixture]") {
   fixture.timers()->after(1s, [&] { in_callback = fixture.agent().node().get().status(); }, {});
   fixture.run_for(2s);
   CHECK(in_callback.code() == Code::kFailedPrecondition);
+}
+
+Async<int> succeed_on_retry(const Instance& /*instance*/, CallAttempt& attempt) {
+  return attempt.number > 1 ? Async<int>(1) : Async<int>(Status(Code::kUnavailable, "down"));
+}
+
+TEST_CASE("a fixture's resolver pauses in virtual time", "[fixture]") {
+  testing::Fixture fixture;
+  REQUIRE(fixture.add_instance({.name = "web"}).ok());
+  Resolver resolver(fixture.agent().registry().watch("web"), nullptr, {.retry = {.backoff = 2s}});
+  const bool blocking = GENERATE(true, false);
+  const auto block = [](const Instance& at, CallAttempt& attempt) {
+    return succeed_on_retry(at, attempt).get();
+  };
+  const auto pauses = [&] {
+    const Duration began = fixture.now();
+    const Result<int> result = blocking ? resolver.call(block) : resolver.call_async(succeed_on_retry).get();
+    return result.ok() && fixture.now() - began >= 1s && fixture.now() - began < 3s;
+  };
+  REQUIRE(pauses());  // without a first view
+  CHECK(pauses());
+  bool in_term = false;
+  const Leadership leadership = value_of(lead(fixture.agent(), {.key = "leader"}, [&](const Term& term) {
+    in_term = pauses();
+    term.sleep_for(Duration::max());
+  }));
+  CHECK(fixture.run_until([&] { return in_term; }, 1min));
+}
+
+TEST_CASE("get() on a fixture's resolver never hangs", "[fixture]") {
+  testing::Fixture fixture;
+  for (const char* id : {"a", "b"}) REQUIRE(fixture.add_instance({.name = "web", .id = id}).ok());
+  Resolver resolver(fixture.agent().registry().watch("web"));
+  const auto read = [&](const Instance&) { return fixture.agent().kv().get("key"); };
+  for (int round = 0; round < 2; ++round) CHECK(resolver.call_async(read).get().ok());
+
+  Async<int>::Callback unanswered;
+  const auto hang = [&](const Instance&, CallAttempt& attempt) {
+    return attempt.hedge ? Async<int>(1)
+                         : Async<int>::pending([&](auto done) { unanswered = std::move(done); });
+  };
+  CHECK(resolver.call_hedged(hang, 1min).get().ok());
+  check_error(resolver.call_async(hang).get().status(), Code::kDeadlineExceeded, "virtual time");
+  unanswered(Status(Code::kUnavailable, "late"));
+  CHECK(resolver.stats().retries == 0);
+
+  Status in_callback;
+  fixture.timers()->after(1s, [&] { in_callback = resolver.call_async(read).get().status(); }, {});
+  fixture.run_for(2s);
+  CHECK(in_callback.code() == Code::kFailedPrecondition);
+}
+
+TEST_CASE("a fixture's resolver keeps its timeout without a first view", "[fixture]") {
+  testing::Fixture fixture;
+  fixture.pause("one", 3s);
+  Resolver resolver(fixture.agent().registry().watch("web"), nullptr, {.timeout = 1s});
+  CHECK(resolver.call([](const Instance&) { return Status(); }).code() == Code::kDeadlineExceeded);
+  CHECK(fixture.paused("one"));
+}
+
+TEST_CASE("a fixture's resolver is observed on the test's thread and repeats its picks", "[fixture]") {
+  struct Picks : Observer {
+    void attempt_started(CallAttempt& attempt) override {
+      if (std::this_thread::get_id() == test) ids += attempt.instance->id;
+    }
+    const std::thread::id test = std::this_thread::get_id();
+    std::string ids;
+  };
+  const auto run = [] {
+    testing::Fixture fixture;
+    for (const char* id : {"a", "b", "c"}) REQUIRE(fixture.add_instance({.name = "web", .id = id}).ok());
+    const auto picks = std::make_shared<Picks>();
+    Resolver resolver(fixture.agent().registry().watch("web"), random_choice(), {.observer = picks});
+    for (int i = 0; i < 20; ++i)
+      value_of(resolver.call_async([](const Instance&) { return Async<int>(1); }).get());
+    return picks->ids;
+  };
+  const std::string first = run();
+  CHECK(first.size() == 20);
+  CHECK(run() == first);
 }
 
 TEST_CASE("a resolver's blocking call works in a fixture", "[fixture]") {
