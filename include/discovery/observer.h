@@ -40,11 +40,11 @@ class Observer {
 
   virtual void state_changed(const StateChange& /*change*/) {}
 
-  /// Runs before each attempt of a Resolver, on the attempt's thread. It may set `headers` and `context`. The
+  /// Runs before each attempt of a Resolver, which waits for it. It may set `headers` and `context`. The
   /// time that it takes counts against the call's timeout, but not as the instance's latency.
   virtual void attempt_started(CallAttempt& /*attempt*/) {}
-  /// Runs once for each started attempt, on the thread that ends it. The losers of a hedged call can end
-  /// after the call.
+  /// Runs once for each started attempt, not always on the same thread as attempt_started(). The losers of a
+  /// hedged call can end after the call.
   virtual void attempt_ended(const CallAttempt& /*attempt*/) {}
 };
 

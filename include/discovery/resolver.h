@@ -70,12 +70,15 @@ struct ResolverOptions {
   /// that it has not tried, for its last attempt, and when the retry budget is empty. After five consecutive
   /// failures a source gets one call a second, until one succeeds.
   std::vector<std::function<View<Instances>()>> failover{};
-  /// Starts hedges, asynchronous retries after a pause and, with an observer, asynchronous calls that have
-  /// waited for the first view. Null: threads of the resolver, started on demand.
+  /// Starts hedges, and continues asynchronous calls after a pause or an observer that may block. Null:
+  /// threads of the resolver, started on demand, or the timers of the watch's testing::Fixture.
   std::shared_ptr<TimerClock> timers{};
   RetryPolicy retry{};
   std::shared_ptr<Observer> observer{};  ///< gets the attempts and the ejections
   std::string name{};  ///< the label `resolver` of the metrics; empty: the name of the first instance seen
+  /// True: asynchronous calls run the observer on up to 64 threads of the resolver, and continue on `timers`,
+  /// which must then be thread-safe. False, and in a simulation: it runs in place, which is faster.
+  bool observer_may_block = true;
 };
 
 /// The options of one call.
@@ -195,7 +198,8 @@ class DISCOVERY_EXPORT Resolver {
   /// The same for a function that returns an Async<T>. The first attempt starts when the operation is
   /// consumed, and a retry without a pause on the thread that completed the previous attempt. The arguments
   /// are valid until the attempt's Async completes. The operation may outlive the resolver. Its stop_source()
-  /// also stops the attempt in progress, if that is stoppable. Never blocks.
+  /// also stops the attempt in progress, if that is stoppable. Never blocks. With an observer, see
+  /// ResolverOptions::observer_may_block.
   template <class Function>
   auto call_async(Function function, Routing routing = {}) {
     return operation(std::move(function), std::nullopt, std::move(routing));

@@ -12,7 +12,7 @@
 namespace discovery::inline v0 {
 
 /// A clock that also runs tasks later. Implement it to start hedged attempts on your event loop; in tests,
-/// use testing::Simulation::timers(). Threads: called on the threads that start and complete attempts.
+/// use testing::Simulation::timers(). Threads: called on the threads of attempts and their observer.
 struct TimerClock : Clock {
   /// Runs `task` once after `delay`, and not inside this call. After a stop request on `obsolete`, the task
   /// has no effect and may be dropped.

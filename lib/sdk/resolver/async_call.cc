@@ -108,10 +108,7 @@ struct Resolver::AsyncCall : std::enable_shared_from_this<AsyncCall> {
     wait->end_on({routing.stop, stop_attempts.get_token()});
     first.then([self, wait](const Result<View<Instances>>& view) {
       self->owner->note_first(view);
-      if (!wait->take()) return;
-      // An observer that blocks must not stall the agent's renewals and watches.
-      const auto proceed = [self] { self->next(); };
-      if (!self->owner->options.observer || !set_timer(*self->owner->timers, {}, proceed, {})) proceed();
+      if (wait->take()) self->next();
     });
     if (const Duration left = state.plan().left(owner->now()); left > Duration::zero())
       wait->end_after(*owner->timers, left);
@@ -158,6 +155,28 @@ struct Resolver::AsyncCall : std::enable_shared_from_this<AsyncCall> {
     if (open + pauses == 0) decide(std::move(lock));
   }
 
+  /// Runs `task` on a thread of the resolver if the observer may block. False: the caller has to do the work.
+  template <class Task>
+  bool offload(Task task) noexcept {
+    return offloads_observer && set_timer(*owner->threads, {}, std::move(task), {});
+  }
+
+  /// Runs `notify`, which calls the observer, and then `resume`, which must keep this call alive.
+  template <class Notify, class Resume>
+  void observe(Notify notify, Resume resume) {
+    if (!offloads_observer) {
+      notify();
+      return resume();
+    }
+    // The wait releases the call, and so the caller's function, on the thread that resumes it.
+    const auto wait = std::make_shared<AsyncWait>(std::move(resume));
+    const auto task = [notify, wait, host = owner->options.timers] {
+      notify();
+      if (!host || !wait->end_after(*host, {})) wait->end();
+    };
+    if (!offload(task)) task();
+  }
+
   void start(Lock lock, std::unique_ptr<Started> added) {
     const auto self = shared_from_this();
     Started& started = *attempts.emplace_back(std::move(added));
@@ -171,6 +190,12 @@ struct Resolver::AsyncCall : std::enable_shared_from_this<AsyncCall> {
     }
     ++open;
     lock.unlock();
+    observe([this, &started] { state.observe_start(started); },
+            [self, &started, stop, is_last] { self->send(started, stop, is_last); });
+  }
+
+  void send(Started& started, const std::stop_token& stop, bool is_last) {
+    const auto self = shared_from_this();
     Status failure = state.start(started);
     started.skipped = !failure.ok();
     try {
@@ -227,8 +252,18 @@ struct Resolver::AsyncCall : std::enable_shared_from_this<AsyncCall> {
     } else {
       state.end(started, std::move(status), !is_late);
     }
-    if (is_late) return;
-    lock.lock();
+    if (is_late) {
+      if (!offload([self, &started] { self->state.observe_end(started); })) state.observe_end(started);
+      return;
+    }
+    observe(
+        [this, &started] { state.observe_end(started); },
+        [self, &started, value = std::move(value)]() mutable { self->proceed(started, std::move(value)); });
+  }
+
+  /// Retries or decides after an attempt.
+  void proceed(Started& started, std::shared_ptr<void> value) {
+    Lock lock(mutex);
     if (decided) return leave(std::move(lock));
     --busy;
     --open;
@@ -280,6 +315,7 @@ struct Resolver::AsyncCall : std::enable_shared_from_this<AsyncCall> {
   }
 
   const std::shared_ptr<Owner> owner;
+  const bool offloads_observer = owner->options.observer && owner->options.observer_may_block;
   AsyncAttempt function;
   const std::optional<Duration> hedge_delay;
   const Routing routing;

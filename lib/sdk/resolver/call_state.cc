@@ -59,13 +59,18 @@ void CallState::assign(OpenAttempt& open, Picked picked) {
   open.picked = std::move(picked);
 }
 
-Status CallState::start(OpenAttempt& open) const noexcept {
-  if (!resolver_.options.observer) return {};
+void CallState::observe_start(OpenAttempt& open) const noexcept {
+  if (!resolver_.options.observer) return;
   resolver_.announce();
   try {
     resolver_.options.observer->attempt_started(open.attempt);
   } catch (...) {  // ignored, as Observer promises
   }
+}
+
+Status CallState::start(OpenAttempt& open) const noexcept {
+  if (!resolver_.options.observer) return {};
+  if (stopped()) return {Code::kCancelled, "the call was cancelled"};
   open.picked.began = std::max(open.picked.began, resolver_.now());
   plan_.limit(open.attempt, open.picked.has_alternative, open.picked.began);
   if (!plan_.expired(open.picked.began)) return {};
@@ -107,7 +112,10 @@ void CallState::report(const OpenAttempt& open, const CallOutcome& outcome) cons
   if (open.attempt.number > 1 && is_failure(open.attempt.outcome) &&
       open.attempt.outcome != AttemptOutcome::kNotExecuted)
     resolver_.note_failed_retry();
-  if (!resolver_.options.observer) return;
+}
+
+void CallState::observe_end(const OpenAttempt& open) const noexcept {
+  if (!resolver_.options.observer || resolver_.process.inherited()) return;
   resolver_.announce();
   try {
     resolver_.options.observer->attempt_ended(open.attempt);

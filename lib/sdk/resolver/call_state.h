@@ -15,10 +15,11 @@ struct OpenAttempt {
 };
 
 /// The steps of one call, which blocking calls, asynchronous calls and leases share. A driver repeats next(),
-/// start(), end() and retry(); it runs the caller's function and does the waiting.
+/// observe_start(), start(), end(), observe_end() and retry(); it runs the caller's function and does the
+/// waiting.
 ///
-/// Threads: one at a time, except for the const members. Those that start or end an attempt run the observer,
-/// so the driver must not hold a lock.
+/// Threads: one at a time, except for the const members. These run the observer or the classifier, so the
+/// driver must not hold a lock.
 class CallState {
  public:
   /// Counts the call in `counter`. `resolver` and `routing` must outlive this.
@@ -38,15 +39,18 @@ class CallState {
   Status next(OpenAttempt& open, Duration pause = {});
   /// The same for an attempt beside those in progress; false if none is allowed.
   bool hedge(OpenAttempt& open);
-  /// Tells the observer. Fails if that used up the call's time; the attempt then has to be abandoned.
+  void observe_start(OpenAttempt& open) const noexcept;
+  /// Fails if the call was stopped or ran out of time meanwhile; the attempt then has to be abandoned.
   Status start(OpenAttempt& open) const noexcept;
-  /// Classifies the result, and reports it to the balancer and the observer.
+  /// Classifies the result, and reports it to the balancer.
   void end(OpenAttempt& open, Status status, bool use_classifier = true) const noexcept;
 
   /// What an attempt without a result shows about its instance.
   enum class Evidence : std::uint8_t { kNone, kSlow, kDead };
   /// Ends an attempt that was stopped or not made.
   void abandon(OpenAttempt& open, Status status, Evidence evidence = Evidence::kNone) const noexcept;
+  /// Follows end() and abandon().
+  void observe_end(const OpenAttempt& open) const noexcept;
 
   /// The pause before the next attempt; empty if there is none.
   std::optional<Duration> retry(const CallAttempt& ended);

@@ -66,14 +66,22 @@ struct SequentialCall {
       if (current.attempt.number == 0) current.attempt.status = std::move(picked);
       return false;
     }
+    state.observe_start(current);
     const Status started = state.start(current);
-    if (!started.ok()) state.abandon(current, started);
+    if (!started.ok()) abandon(started);
     is_open = started.ok();
     return is_open;
   }
 
   void close(Status status) noexcept {
-    if (std::exchange(is_open, false)) state.end(current, std::move(status));
+    if (!std::exchange(is_open, false)) return;
+    state.end(current, std::move(status));
+    state.observe_end(current);
+  }
+
+  void abandon(Status status) noexcept {
+    state.abandon(current, std::move(status));
+    state.observe_end(current);
   }
 
   /// Makes the attempts, and blocks. With `keep_open`, a successful one is not ended.
@@ -118,7 +126,7 @@ struct Resolver::Lease::State {
   State(const State&) = delete;
   State& operator=(const State&) = delete;
   ~State() {
-    if (call.is_open) call.state.abandon(call.current, {});
+    if (call.is_open) call.abandon({});
     if (counts_result && !owner->process.inherited()) call.state.finish(call.current.attempt);
   }
 

@@ -35,6 +35,7 @@ ResolverOptions with_simulated_defaults(ResolverOptions options, const ResolverS
   const auto time = of_watch ? of_watch : VirtualTime::of(options.timers);
   if (!time) return options;
   if (options.seed == 0) options.seed = time->draw_seed();
+  options.observer_may_block = false;
   return options;
 }
 
@@ -53,7 +54,8 @@ ResolverState::ResolverState(Resolver::Source source, First first_view, Balancer
       options(with_simulated_defaults(std::move(given), first)),
       sources(all_sources(std::move(source), options.failover)),
       virtual_time(VirtualTime::of(options.timers)),
-      timers(options.timers ? options.timers : resolver::make_timer_threads()),
+      threads(resolver::make_timer_threads()),
+      timers(options.timers ? options.timers : threads),
       clock(options.clock ? options.clock : timers),
       invalid_(pattern && !pattern->options_status().ok() ? pattern->options_status()
                                                           : resolver::validate(options.retry)),

@@ -110,8 +110,9 @@ class ResolverState {
   const base::ForkMark process;
   const First first;  ///< waits for the source's first view; null: it has one
   const ResolverOptions options;
-  const std::vector<Resolver::Source> sources;  ///< by tier
+  const std::vector<Resolver::Source> sources;                ///< by tier
   const std::shared_ptr<resolver::VirtualTime> virtual_time;  ///< null unless `timers` are simulated
+  const std::shared_ptr<TimerClock> threads;  ///< the resolver's own, on which a task may block
   const std::shared_ptr<TimerClock> timers;
   const std::shared_ptr<Clock> clock;
   /// Made in advance, because Lease::done() must not allocate.

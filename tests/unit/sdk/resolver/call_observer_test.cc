@@ -1,5 +1,6 @@
 #include <atomic>
 #include <latch>
+#include <mutex>
 #include <stdexcept>
 #include <thread>
 
@@ -47,6 +48,15 @@ TEST_CASE("an observer sees each attempt, and may be slow, call the resolver and
   CHECK(series(calls.resolver, "open_attempts").at(0).value == 0);
 }
 
+TEST_CASE("a call that is stopped while its observer runs sends nothing", "[observer]") {
+  const Driver driver = GENERATE(Driver::kBlocking, Driver::kAsync, Driver::kHedged);
+  Calls calls(3);
+  std::stop_source stop;
+  calls.recorder->hook = [&] { stop.request_stop(); };
+  CHECK(calls.call(driver, failing(Code::kInternal), {.stop = stop.get_token()}).size() == 1);
+  CHECK(calls.result.code() == Code::kCancelled);
+}
+
 TEST_CASE("dropped leases and the losers of a hedge end too", "[observer]") {
   Calls calls(3);
   calls.resolver.pick();
@@ -84,19 +94,77 @@ TEST_CASE("a call through lease() counts once as a failure", "[observer]") {
   CHECK(calls.resolver.stats().failures == 2);
 }
 
-TEST_CASE("a blocked observer holds up no other call", "[observer]") {
-  struct Blocker : Observer {
-    void attempt_started(CallAttempt& /*attempt*/) override { step(); }
-    void attempt_ended(const CallAttempt& /*attempt*/) override { step(); }
-    void state_changed(const StateChange& /*change*/) override { step(); }
-    void step() {
-      if (--steps != 0) return;
-      blocked.count_down();
-      released.wait();
+/// Blocks in the call that uses up `steps`.
+struct Blocker : Observer {
+  void attempt_started(CallAttempt& /*attempt*/) override { step(); }
+  void attempt_ended(const CallAttempt& /*attempt*/) override { step(); }
+  void state_changed(const StateChange& /*change*/) override { step(); }
+  void step() {
+    if (--steps != 0) return;
+    blocked.count_down();
+    released.wait();
+  }
+  std::atomic<int> steps = 0;
+  std::latch blocked{1}, released{1};
+};
+
+/// An event loop on the test's thread, on which no time passes.
+struct HostLoop : Timers {
+  void after(Duration delay, std::function<void()> task, std::stop_token obsolete) override {
+    const std::lock_guard lock(mutex);
+    if (delay == 0s) Timers::after(delay, std::move(task), std::move(obsolete));
+  }
+  void run_until(const std::function<bool()>& reached) {
+    for (; !reached(); std::this_thread::yield()) {
+      std::unique_lock lock(mutex);
+      const auto due = std::exchange(tasks, {});
+      lock.unlock();
+      for (const auto& task : due) task.second();
     }
-    std::atomic<int> steps = 0;
-    std::latch blocked{1}, released{1};
+  }
+  std::mutex mutex;
+};
+
+TEST_CASE("a blocked observer does not hold the thread of asynchronous calls", "[observer]") {
+  const auto blocker = std::make_shared<Blocker>();
+  blocker->steps = GENERATE(1, 2, 3, 4, 5);
+  const bool hedged = GENERATE(false, true);
+  const bool has_timers = GENERATE(false, true);
+  const auto loop = std::make_shared<HostLoop>();
+  Resolver resolver([view = fleet::view(3)] { return View<Instances>{.value = view}; },
+                    eject_outliers(round_robin(), {.consecutive_failures = 1}),
+                    {.timers = has_timers ? loop : nullptr, .observer = blocker});
+  std::atomic<int> completed = 0, failed = 0, off_loop = 0;
+  const auto note_thread = [&, own = std::this_thread::get_id()] {
+    off_loop += std::this_thread::get_id() != own;
   };
+  const auto function = [&](const Instance&, CallAttempt& attempt) {
+    note_thread();
+    const Result<int> result = attempt.number > 1 ? Result<int>(1) : Status(Code::kUnavailable, "failed");
+    return Async<int>::pending([loop, result](auto done) {
+      loop->after({}, [result, kept = std::make_shared<decltype(done)>(std::move(done))] { (*kept)(result); },
+                  {});
+    });
+  };
+  const auto call = [&] {
+    (hedged ? resolver.call_hedged(function, 1h) : resolver.call_async(function))
+        .then([&](const auto& result) {
+          note_thread();
+          failed += !result.ok();
+          ++completed;
+        });
+  };
+  call();
+  loop->run_until([&] { return blocker->blocked.try_wait(); });
+  call();
+  loop->run_until([&] { return completed == 1; });
+  blocker->released.count_down();
+  loop->run_until([&] { return completed == 2; });
+  CHECK(failed == 0);
+  if (has_timers) CHECK(off_loop == 0);
+}
+
+TEST_CASE("a blocked observer holds up no other call", "[observer]") {
   const auto blocker = std::make_shared<Blocker>();
   blocker->steps = GENERATE(1, 2, 3);
   Resolver resolver([view = fleet::view(3)] { return View<Instances>{.value = view}; },

@@ -69,6 +69,7 @@ struct Calls {
     options.seed = 1;
     options.timers = timers;
     options.observer = recorder;
+    options.observer_may_block = false;
     return options;
   }
 
