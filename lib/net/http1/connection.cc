@@ -82,8 +82,10 @@ Connection::Connection(ServerState& server, std::unique_ptr<env::Stream> stream)
 
 Connection::~Connection() = default;
 
-void Connection::serve(ServerState& server, std::unique_ptr<env::Stream> stream, bool surplus) {
+void Connection::serve(ServerState& server, std::unique_ptr<env::Stream> stream, bool surplus,
+                       Successor successor) {
   auto* connection = new Connection(server, std::move(stream));
+  connection->successor_ = successor;
   server.joined(*connection, connection->address_, surplus) ? connection->await_request()
                                                             : connection->refuse_surplus();
 }
@@ -229,6 +231,9 @@ void Connection::look_for_head() {
 }
 
 void Connection::parse_head(std::size_t size) {
+  if (const Successor successor = std::exchange(successor_, nullptr);
+      successor != nullptr && in_.data().starts_with("PRI * HTTP/2.0\r\n\r\n"))
+    return hand_over(successor);
   incoming_ = server_->take_incoming();
   Incoming& incoming = *incoming_;
   incoming.head_size = size;

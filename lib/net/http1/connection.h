@@ -21,8 +21,12 @@ namespace discovery::http1 {
 /// connection has no buffer, and likewise while it waits for a request: only a read of a few bytes.
 class Connection final : public Exchange, public Supervised {
  public:
-  /// Serves the requests that come. `surplus`: it is beyond the limit of its address.
-  static void serve(ServerState& server, std::unique_ptr<env::Stream> stream, bool surplus);
+  using Successor = decltype(AlternateProtocol::serve);
+
+  /// Serves the requests that come. `surplus`: it is beyond the limit of its address. `successor`, unless
+  /// null, takes over if the client starts with the preface of HTTP/2.
+  static void serve(ServerState& server, std::unique_ptr<env::Stream> stream, bool surplus,
+                    Successor successor);
 
   void time_out() override;
   void end_if_idle() override;
@@ -104,6 +108,7 @@ class Connection final : public Exchange, public Supervised {
   // The end.
   bool end_waiting();
   void close();
+  void hand_over(Successor successor);
   void report_end();
   void report_disconnect();
   void call_later(void (Connection::*what)());
@@ -113,6 +118,7 @@ class Connection final : public Exchange, public Supervised {
   ServerState* server_;                  // null once detached
   std::unique_ptr<env::Stream> stream_;  // null once closed
   const std::string address_;
+  Successor successor_ = nullptr;  // until the first request
 
   Phase phase_ = Phase::kHead;
   Wait waits_for_ = Wait::kNothing;

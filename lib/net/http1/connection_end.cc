@@ -1,7 +1,9 @@
 /// How a connection ends, and who hears of that.
 
+#include <new>
 #include <utility>
 
+#include "lib/foundation/env/rewound_stream.h"
 #include "lib/net/http1/connection.h"
 
 namespace discovery::http1 {
@@ -41,6 +43,22 @@ void Connection::close() {
   } else {
     delete this;
   }
+}
+
+/// The successor inherits this connection's place under the limits.
+void Connection::hand_over(Successor successor) {
+  auto rewound =
+      std::make_unique<env::RewoundStream>(server_->env, std::string(in_.data()), std::move(stream_));
+  server_->protect(*this);  // from being pushed out for its own successor
+  try {
+    successor(*server_, std::move(rewound), surplus_);
+  } catch (const std::bad_alloc&) {
+    return close();
+  }
+  in_.release(server_->buffers);
+  note_memory();
+  server_->forget(*this, address_);
+  delete this;
 }
 
 void Connection::time_out() {

@@ -112,7 +112,8 @@ class Server::Impl {
     ServerGroup::commit(std::move(reservation));
     if (alternate.is_spoken_on != nullptr && alternate.is_spoken_on(*stream))
       return alternate.serve(state_, std::move(stream), surplus);
-    Connection::serve(state_, std::move(stream), surplus);
+    Connection::serve(state_, std::move(stream), surplus,
+                      alternate.is_spoken_on == nullptr ? alternate.serve : nullptr);
   }
 
   void tick_later() {

@@ -89,11 +89,15 @@ bool ServerState::joined(Supervised& connection, const std::string& address, boo
   return false;
 }
 
-void ServerState::left(Supervised& connection, const std::string& address) {
+void ServerState::forget(Supervised& connection, const std::string& address) {
   connection.all_link_.unlink();
   unlist(connection);
   --counters.open;
   if (std::exchange(connection.origin_, nullptr) != nullptr) group.leave(address);
+}
+
+void ServerState::left(Supervised& connection, const std::string& address) {
+  forget(connection, address);
   if (!connection.surplus_) group.release(address);
   group.close_connection();
   if (counters.open == 0) report_empty();

@@ -76,6 +76,8 @@ class ServerState {
   /// A connection begins and ends. `address` is empty for a Unix socket. False: it can only be refused.
   bool joined(Supervised& connection, const std::string& address, bool surplus);
   void left(Supervised& connection, const std::string& address);
+  /// As left(), but its place stays taken.
+  void forget(Supervised& connection, const std::string& address);
   /// Whether the limit of its address lets `connection` serve a request. A surplus one takes a free place.
   bool admits(Supervised& connection, const env::Endpoint& client, bool has_credentials);
   /// A caller with credentials waits on `connection`, so it does not give way to others.

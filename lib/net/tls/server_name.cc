@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/env/rewound_stream.h"
 
 namespace discovery::tls {
 namespace {
@@ -29,32 +29,6 @@ struct HelloCursor {
   std::string_view rest;
 };
 
-/// A stream with bytes put back in front.
-class RewoundStream final : public env::Stream {
- public:
-  RewoundStream(env::Env& env, std::string unread, std::unique_ptr<env::Stream> below)
-      : env_(env), unread_(std::move(unread)), below_(std::move(below)) {}
-
-  void read_some(std::span<char> buffer, ReadDone done) override {
-    if (unread_.empty()) return below_->read_some(buffer, std::move(done));
-    const std::size_t size = unread_.copy(buffer.data(), buffer.size());
-    unread_.substr(size).swap(unread_);
-    env_.post(lifetime_.guard([size, done = std::move(done)]() mutable { done(size); }));
-  }
-  void write(std::span<const std::string_view> pieces, WriteDone done) override {
-    below_->write(pieces, std::move(done));
-  }
-  void shutdown_send() override { below_->shutdown_send(); }
-  void close() override { below_->close(); }
-  const env::Endpoint& remote() const override { return below_->remote(); }
-
- private:
-  env::Env& env_;
-  std::string unread_;
-  const std::unique_ptr<env::Stream> below_;
-  base::Lifetime lifetime_;
-};
-
 class FirstRecordReader final : public Handshake {
  public:
   FirstRecordReader(env::Env& env, std::unique_ptr<env::Stream> stream, Duration timeout, ServerNameRead done)
@@ -74,7 +48,8 @@ class FirstRecordReader final : public Handshake {
         record_.resize(filled_ + std::min(length, kMaxRecordBytes));
       }
       if (filled_ < record_.size()) return read();
-      end(std::unique_ptr<env::Stream>(std::make_unique<RewoundStream>(env_, record_, std::move(stream_))));
+      end(std::unique_ptr<env::Stream>(
+          std::make_unique<env::RewoundStream>(env_, record_, std::move(stream_))));
     });
   }
 

@@ -165,7 +165,8 @@ void FrontEnds::serve_http(StreamPtr stream) {
   auto reservation = group_.reserve(stream->remote(), per_client_limit(parts_.config));
   http_dealer_.deal(std::move(stream),
                     [this, reservation = std::move(reservation)](env::Loop& loop, StreamPtr dealt) mutable {
-                      by_loop_[loop.number()]->http.accept(std::move(dealt), std::move(reservation));
+                      by_loop_[loop.number()]->http.accept(std::move(dealt), std::move(reservation),
+                                                           {.serve = http2::serve_handler});
                     });
 }
 
