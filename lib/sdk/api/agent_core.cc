@@ -86,6 +86,7 @@ void AgentCore::attach(Parts parts, bool has_own_thread) {
   has_own_thread_ = has_own_thread;
   parts_ = parts;
   in_process_ = parts.in_process;
+  if (!parts.ends_with_process) budget_.emplace();
   direct_ = dynamic_cast<DirectBackend*>(parts.stack);
   delayed_.emplace(*parts.env);
   is_attached_ = true;

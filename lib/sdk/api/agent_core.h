@@ -28,6 +28,7 @@
 #include "lib/foundation/base/state_tracker.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/loop_tasks.h"
+#include "lib/sdk/api/call_budget.h"
 #include "lib/sdk/api/function_checks.h"
 #include "lib/sdk/api/host_callback.h"
 #include "lib/sdk/api/service_owners.h"
@@ -105,6 +106,14 @@ class Completion {
     state->finish(std::move(result));
   }
 
+  /// Holds `bytes` of `budget` until the call ends. False if there is no room.
+  bool charge(CallBudget& budget, std::size_t bytes) {
+    if (!budget.acquire(bytes)) return false;
+    state_->budget = &budget;
+    state_->charged = bytes;
+    return true;
+  }
+
   /// Is told, on the loop, when the caller has got its answer before by a timeout or a stop.
   void on_given_up(UniqueFunction<void()> told) { state_->given_up = std::move(told); }
 
@@ -175,6 +184,7 @@ class Completion {
       Callback callback = std::move(done);
       done = nullptr;
       if (counted) count_writes(*core, -1);
+      if (budget != nullptr) budget->release(charged);
       timer.reset();
       forward.reset();
       stop.reset();
@@ -209,6 +219,8 @@ class Completion {
     Callback done;
     UniqueFunction<void()> given_up;
     std::unique_ptr<env::Timer> timer;
+    CallBudget* budget = nullptr;  // of `core`
+    std::size_t charged = 0;
     bool begun = false, write = false, counted = false;
     std::stop_source source{std::nostopstate};
     std::optional<std::stop_callback<GiveUp>> stop;
@@ -300,17 +312,21 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
 
   ServiceOwners& owners() noexcept { return owners_; }
 
-  /// A call: runs `work(parts, completion)` on the loop, and limits how long it may take.
+  /// A call: runs `work(parts, completion)` on the loop, and limits how long it may take. `cost` is its
+  /// share of the CallBudget; 0 exempts it, so that a flood of other calls cannot starve it.
   template <class T, class Work>
-  Async<T> ask(const Call& call, CallKind kind, Work work) {
+  Async<T> ask(const Call& call, CallKind kind, Work work, std::size_t cost = 0) {
     std::stop_source stop;
-    auto begin = [core = shared_from_this(), call, kind, stop,
+    auto begin = [core = shared_from_this(), call, kind, stop, cost,
                   work = std::move(work)](typename Async<T>::Callback done) mutable {
       const SimulatedWait wait(done);
       if (call.stop.stop_requested() || stop.stop_requested())
         return done(Status(Code::kCancelled, "the call was cancelled"));
-      core->begin<T>(call, kind, std::move(stop), std::move(work),
-                     Completion<T>(core->host_, core, std::move(done)));
+      Completion<T> completion(core->host_, core, std::move(done));
+      if (cost > 0 && core->budget_ && !completion.charge(*core->budget_, cost) && !core->forked())
+        return (void)core->post(
+            [refused = std::move(completion)]() mutable { refused(CallBudget::refusal()); });
+      core->begin<T>(call, kind, std::move(stop), std::move(work), std::move(completion));
     };
     return Async<T>::stoppable(std::move(begin), stop, executor_);
   }
@@ -346,6 +362,7 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
 
   const base::ForkMark process_;
   mutable std::atomic<int> writes_ = 0;
+  std::optional<CallBudget> budget_;  // none if the state is only in this process's memory
   const std::shared_ptr<Executor> host_;
   std::shared_ptr<Executor> executor_;
   std::shared_ptr<Observer> observer_;

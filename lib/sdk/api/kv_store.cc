@@ -73,6 +73,10 @@ model::KvOperation to_operation(Require require) {
   return operation;
 }
 
+std::size_t size_of(const model::KvOperation& operation) {
+  return operation.key.size() + operation.value.size();
+}
+
 Status too_large(std::size_t size, std::size_t limit) {
   return {Code::kResourceExhausted, "the value has " + std::to_string(size) + " bytes, over the limit of " +
                                         std::to_string(limit) + " (limits.kv_max_value_size)"};
@@ -95,21 +99,24 @@ Status check_size(const model::TxnCommand& command, const AgentCore::Parts& part
 }
 
 Async<Index> apply(AgentCore& core, const Call& call, model::KvOperation command) {
-  return core.ask<Index>(call, CallKind::kWrite,
-                         [command = std::move(command), call = call](const AgentCore::Parts& parts,
-                                                                     Completion<Index> done) mutable {
-                           if (command.value.size() > parts.max_value_size)
-                             return done(too_large(command.value.size(), parts.max_value_size));
-                           std::string key = command.key;
-                           call.stop = done.stop_token();
-                           parts.backend->apply(std::move(command), call)
-                               .then([done = std::move(done),
-                                      key = std::move(key)](const Result<model::Outcome>& outcome) mutable {
-                                 if (!outcome.ok()) return done(outcome.status());
-                                 if (!outcome->result) return done(conflict(key));
-                                 done(outcome->index);
-                               });
-                         });
+  const std::size_t cost = api::CallBudget::kOverhead + size_of(command);
+  return core.ask<Index>(
+      call, CallKind::kWrite,
+      [command = std::move(command), call = call](const AgentCore::Parts& parts,
+                                                  Completion<Index> done) mutable {
+        if (command.value.size() > parts.max_value_size)
+          return done(too_large(command.value.size(), parts.max_value_size));
+        std::string key = command.key;
+        call.stop = done.stop_token();
+        parts.backend->apply(std::move(command), call)
+            .then([done = std::move(done),
+                   key = std::move(key)](const Result<model::Outcome>& outcome) mutable {
+              if (!outcome.ok()) return done(outcome.status());
+              if (!outcome->result) return done(conflict(key));
+              done(outcome->index);
+            });
+      },
+      cost);
 }
 
 /// Why a transaction failed: its first error, with the place of its operation.
@@ -152,7 +159,7 @@ Async<View<KvPairs>> KVStore::list_page(std::string prefix, KvPage page, Read re
                      done(View<KvPairs>{api::meta_of(*answer), to_pairs(answer->value())});
                    });
   };
-  return core_->ask<View<KvPairs>>(call, CallKind::kRead, std::move(work));
+  return core_->ask<View<KvPairs>>(call, CallKind::kRead, std::move(work), api::CallBudget::kOverhead);
 }
 
 Async<View<std::vector<std::string>>> KVStore::keys_page(std::string prefix, std::string separator,
@@ -177,9 +184,11 @@ Async<Index> KVStore::erase(Erase erase, const Call& call) const {
 
 Async<Index> KVStore::commit(std::vector<KvOperation> operations, const Call& call) const {
   model::TxnCommand command;
+  std::size_t cost = api::CallBudget::kOverhead;
   for (KvOperation& operation : operations) {
     command.operations.emplace_back(
         std::visit([](auto& kind) { return to_operation(std::move(kind)); }, operation));
+    cost += sizeof(model::TxnOperation) + size_of(std::get<model::KvOperation>(command.operations.back()));
   }
   return core_->ask<Index>(
       call, CallKind::kWrite,
@@ -195,7 +204,8 @@ Async<Index> KVStore::commit(std::vector<KvOperation> operations, const Call& ca
                 return done(failure_of(std::get<model::TxnResults>(outcome->details->value())));
               done(outcome->index);
             });
-      });
+      },
+      cost);
 }
 
 Watch<std::optional<KvPair>> KVStore::watch_key(std::string key, Read read) const {

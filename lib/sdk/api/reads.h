@@ -42,7 +42,7 @@ Async<T> read_once(AgentCore& core, model::Query query, model::Read read, Conver
                  answer.ok() ? done(convert(*answer)) : done(answer.status());
                });
   };
-  return core.ask<T>(call, CallKind::kRead, std::move(work));
+  return core.ask<T>(call, CallKind::kRead, std::move(work), CallBudget::kOverhead);
 }
 
 /// The same as a view. `convert` turns the model::Value into a shared_ptr<const T>.
