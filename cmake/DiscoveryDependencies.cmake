@@ -31,18 +31,15 @@ if(DISCOVERY_LINK_OPENSSL)
 endif()
 set(DISCOVERY_DEPENDENCIES ${DISCOVERY_CLIENT_DEPENDENCIES})
 
-# --- the optional backends of the client library -----------------------------------------------------------------------
+# --- the client library and its optional backends ----------------------------------------------------------------------
 
-set(DISCOVERY_CLIENT_PACKAGES "")
-set(DISCOVERY_CLIENT_PC_REQUIRES zlib)
+set(DISCOVERY_CLIENT_PACKAGES Nghttp2)
+set(DISCOVERY_CLIENT_PC_REQUIRES "zlib libnghttp2")
 foreach(backend IN LISTS DISCOVERY_CLIENT_BACKENDS)
-  if(backend STREQUAL "etcd")
-    list(APPEND DISCOVERY_CLIENT_PACKAGES Nghttp2)
-    string(APPEND DISCOVERY_CLIENT_PC_REQUIRES " libnghttp2")
-  elseif(backend STREQUAL "kubernetes")
+  if(backend STREQUAL "kubernetes")
     list(APPEND DISCOVERY_CLIENT_PACKAGES LibYAML)
     string(APPEND DISCOVERY_CLIENT_PC_REQUIRES " yaml-0.1")
-  else()
+  elseif(NOT backend STREQUAL "etcd")
     message(FATAL_ERROR "DISCOVERY_CLIENT_BACKENDS: unknown backend '${backend}'; write \"etcd;kubernetes\" or one of them")
   endif()
 endforeach()
@@ -56,7 +53,7 @@ endforeach()
 
 set(DISCOVERY_MISSING_PACKAGES "")
 if(NOT DISCOVERY_CLIENT_ONLY)
-  set(packages EXPAT Libdeflate LibYAML Nettle Nghttp2)
+  set(packages EXPAT Libdeflate LibYAML Nettle)
   # A host may bring its own Abseil and RE2; a process can hold only one version of RE2.
   if(NOT TARGET absl::strings)
     list(APPEND packages absl)

@@ -76,7 +76,7 @@ install(
   FILES "${PROJECT_BINARY_DIR}/discoveryConfig.cmake" "${PROJECT_BINARY_DIR}/discoveryConfigVersion.cmake"
   DESTINATION "${package_dir}"
   COMPONENT dev)
-if((DISCOVERY_HAS_FULL_LIBRARY OR DISCOVERY_CLIENT_BACKENDS) AND NOT DISCOVERY_SHARED)
+if(NOT DISCOVERY_SHARED)
   # A static library leaves its own dependencies to whoever links it.
   install(
     FILES "${PROJECT_SOURCE_DIR}/cmake/FindLevelDB.cmake" "${PROJECT_SOURCE_DIR}/cmake/FindLibdeflate.cmake"

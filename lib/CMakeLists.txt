@@ -15,13 +15,14 @@ discovery_module(net/tls DEPENDS base env)
 discovery_module(net/ssl_loaded DEPENDS base tls)
 discovery_module(net/ssl_linked DEPENDS tls)
 discovery_module(net/http1 DEPENDS base env)
+discovery_module(net/http2 DEPENDS base env http1)
 discovery_module(net/dial DEPENDS base env http1 tls)
 
 discovery_module(model BACKEND FOLDERS . agent catalog cluster kv DEPENDS base codec)
 
 discovery_module(agent/stack BACKEND DEPENDS base env metrics model)
 discovery_module(agent/health DEPENDS base dial env http1 model tls)
-discovery_module(agent/remote BACKEND DEPENDS base codec dial env http1 model tls)
+discovery_module(agent/remote BACKEND DEPENDS base codec dial env http1 http2 model tls)
 
 discovery_module(sdk/api BACKEND DEPENDS balance base dial env health http1 metrics model remote stack tls)
 discovery_module(sdk/recipes BACKEND DEPENDS api balance base codec env http1 model remote)
@@ -38,7 +39,6 @@ target_compile_definitions(discovery_base PRIVATE DISCOVERY_VERSION="${PROJECT_V
 
 # --- in discovery::discovery, and in discovery::client by DISCOVERY_CLIENT_BACKENDS ------------------------------------
 
-discovery_module(net/http2 DEPENDS base env http1)
 discovery_module(net/grpc DEPENDS base env http2)
 discovery_module(agent/probes BACKEND DEPENDS base codec dial env filter grpc health http1 http2 model tls)
 discovery_module(sdk/backends/etcd BACKEND DEPENDS api base codec dial driver env filter grpc health http2 model probes tls)

@@ -16,12 +16,12 @@ from conan.tools.files import copy, rmdir
 
 # Compiled in, and renamed or hidden, so that a consumer may use other versions.
 HEADER_ONLY = ("asio/[>=1.22 <2]", "msgpack-cxx/[>=4.1 <8]", "boost/[>=1.74 <2]", "rapidjson/cci.20230929")
-CLIENT = ("openssl/[>=3 <4]", "zlib/[>=1.2.11 <2]")
+CLIENT = ("libnghttp2/[>=1.52 <2]", "openssl/[>=3 <4]", "zlib/[>=1.2.11 <2]")
 # RE2 comes before Abseil, whose version it restricts.
 FULL = ("re2/[>=20220601]", "abseil/[>=20220623]", "expat/[>=2.5 <3]", "leveldb/1.23", "libdeflate/[>=1.14 <2]",
-        "libnghttp2/[>=1.52 <2]", "libyaml/0.2.5", "nettle/[>=3.8 <4]")
+        "libyaml/0.2.5", "nettle/[>=3.8 <4]")
 # The optional backends of the client library, and what each needs of FULL.
-BACKENDS = {"etcd": "libnghttp2/", "kubernetes": "libyaml/"}
+BACKENDS = {"etcd": (), "kubernetes": ("libyaml/",)}
 # The names that cmake/DiscoveryDependencies.cmake uses, where they differ from those of the recipes.
 CMAKE_NAMES = {"expat": "EXPAT", "libdeflate": "Libdeflate", "libnghttp2": "Nghttp2", "libyaml": "LibYAML", "nettle": "Nettle"}
 
@@ -45,7 +45,7 @@ class Discovery(ConanFile):
 
     @property
     def _client_references(self) -> tuple[str, ...]:
-        return CLIENT + tuple(each for each in FULL if each.startswith(tuple(BACKENDS[name] for name in self._backends)))
+        return CLIENT + tuple(each for each in FULL if any(each.startswith(BACKENDS[name]) for name in self._backends))
 
     def set_version(self) -> None:
         project = (self._repository / "CMakeLists.txt").read_text(encoding="utf-8")

@@ -5,7 +5,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 system=${XDG_CACHE_HOME:-$HOME/.cache}/libdiscovery/client-root
-packages=g++,make,cmake,git,libasio-dev,libboost-dev,rapidjson-dev,libmsgpack-cxx-dev,libssl-dev,zlib1g-dev
+packages=g++,make,cmake,git,libasio-dev,libboost-dev,rapidjson-dev,libmsgpack-cxx-dev,libssl-dev,libnghttp2-dev,zlib1g-dev
 
 fail() {
   echo "client: $1" >&2
@@ -18,7 +18,7 @@ if [ ! -d "$system" ]; then
   unshare --mount debootstrap --variant=minbase --include=$packages bookworm "$system.partial" ${DEBIAN_MIRROR:+"$DEBIAN_MIRROR"}
   mv "$system.partial" "$system"
 fi
-for header in absl re2 leveldb nettle nghttp2 expat.h yaml.h libdeflate.h; do
+for header in absl re2 leveldb nettle expat.h yaml.h libdeflate.h; do
   [ ! -e "$system/usr/include/$header" ] || fail "the root has $header"
 done
 rm -rf "$system/src"

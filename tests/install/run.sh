@@ -61,7 +61,7 @@ check_client() { # NAME PREFIX
   g++ "$dir/CMakeFiles/client.dir/main.cc.o" -o "$dir/by-pkg-config" -Wl,--no-as-needed "${words[@]}" -Wl,-rpath,"$pc_dir/.."
   for program in "$dir"/{client,by-pkg-config}; do
     DISCOVERY_PRESET=$build "$here/with_agent.py" "$program" || fail "$1 client: $program failed"
-    if ldd -r "$program" | grep -E 'undefined|lib(absl|re2|leveldb|nettle|expat|yaml|deflate|nghttp2)'; then
+    if ldd -r "$program" | grep -E 'undefined|lib(absl|re2|leveldb|nettle|expat|yaml|deflate)'; then
       fail "$1 client: it needs more than its documented libraries"
     fi
   done

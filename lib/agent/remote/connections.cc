@@ -6,18 +6,22 @@
 
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/base/reason.h"
+#include "lib/net/http1/server_state.h"
 
 namespace discovery::remote {
 namespace {
 
 /// A turn that has not ended by itself after so many times its length is ended.
 constexpr int kTurnPatience = 2;
+/// For Traffic::kProgram without HTTP/2. By default, an agent allows 200 for all programs of a host.
+constexpr std::size_t kMaxProgramConnections = 64;
+constexpr Duration kSurplusIdleTimeout = std::chrono::seconds(1);
 
 }  // namespace
 
 class Connections::Sending final : public Ticket {
  public:
-  Sending(Connections& pool, Request request, Done done)
+  Sending(Connections& pool, Request&& request, Done done)
       : pool_(pool), request_(std::move(request)), done_(std::move(done)), timer_(pool.env_.make_timer()) {
     request_.message.keep_alive = true;
   }
@@ -44,10 +48,12 @@ class Connections::Sending final : public Ticket {
     if (list_ != nullptr) list_->erase(place_);
     list_ = &lane.active;
     place_ = list_->insert(list_->end(), this);
+    extra_ = lane.active.size() > lane.limit;
     began_ = now();
     if (deadline_ == Duration::zero()) start_timer();
     if (request_.binds_session) return pool_.env_.post(lifetime_.guard([this] { ask_on_bound(); }));
-    if (auto kept = pool_.take_idle()) {
+    if (&lane == &pool_.program() && pool_.multiplexer_.capacity(began_) > 0) return ask_on_stream();
+    if (auto kept = pool_.take_idle(is_urgent())) {
       connection_ = std::move(kept);
       url_ = pool_.current_;
       reused_ = true;
@@ -65,6 +71,12 @@ class Connections::Sending final : public Ticket {
   Duration now() const { return pool_.env_.clock().monotonic(); }
   Duration left() const { return std::max(deadline_ - now(), Duration(1)); }
   const ServerUrl& url() const { return pool_.urls_[url_]; }
+
+  bool is_urgent() const {
+    const Traffic traffic = request_.traffic;
+    return !request_.waits &&
+           (traffic == Traffic::kRenewal || traffic == Traffic::kLock || traffic == Traffic::kRegistration);
+  }
 
   void start_timer() {
     deadline_ = now() + request_.timeout;
@@ -94,35 +106,15 @@ class Connections::Sending final : public Ticket {
 
   void dial() {
     ++tried_;
-    const Duration timeout = connect_timeout();
-    if (url().host.empty()) {
-      pool_.env_.connect({url().socket, 0}, timeout,
-                         lifetime_.guard([this](Result<std::unique_ptr<env::Stream>> stream) {
-                           on_dialed(std::move(stream));
-                         }));
-      return;
-    }
-    attempt_ = pool_.dialer_.dial(
-        url().host, url().port, timeout,
-        [this](Result<std::unique_ptr<env::Stream>> stream) { on_dialed(std::move(stream)); });
-  }
-
-  void on_dialed(Result<std::unique_ptr<env::Stream>> stream) {
-    if (!stream.ok()) return on_unreachable(stream.status());
-    if (!url().tls) return on_connected(std::move(stream));
-    if (!pool_.tls_) return on_unreachable({Code::kUnavailable, "tls: TLS is not available"});
-    const std::string& host = url().host.empty() ? url().authority : url().host;
-    const std::string& name = pool_.options_.tls_server_name.empty() ? host : pool_.options_.tls_server_name;
-    handshake_ =
-        tls::connect(pool_.env_, *std::move(stream), pool_.tls_, {name}, connect_timeout(),
-                     [this](Result<std::unique_ptr<env::Stream>> safe) { on_connected(std::move(safe)); });
+    attempt_ =
+        pool_.connector_.connect(url(), {}, connect_timeout(), std::bind_front(&Sending::on_connected, this));
   }
 
   void on_connected(Result<std::unique_ptr<env::Stream>> stream) {
     if (!stream.ok()) return on_unreachable(stream.status());
     if (pool_.current_ != url_) {
       pool_.current_ = url_;
-      pool_.idle_.clear();  // they lead elsewhere
+      pool_.disconnect();
     }
     connection_ = std::make_unique<http1::ClientConnection>(pool_.env_, *std::move(stream), &pool_.buffers_);
     reused_ = false;
@@ -130,6 +122,7 @@ class Connections::Sending final : public Ticket {
   }
 
   void on_unreachable(const Status& why) {
+    if (extra_) return give_way();
     if (failure_.ok()) failure_ = {Code::kUnavailable, url().text + ": " + std::string(why.message())};
     if (tried_ >= pool_.urls_.size()) return fail(failure_);
     url_ = (url_ + 1) % pool_.urls_.size();
@@ -196,14 +189,9 @@ class Connections::Sending final : public Ticket {
       } else if (request_.binds_session && response->header("X-Discovery-Session-Bound") == "true") {
         pool_.bound_.push_front({.url = url_, .connection = std::move(connection)});
       } else {
-        pool_.keep(url_, std::move(connection));
+        pool_.keep(url_, std::move(connection), is_urgent());
       }
-      if (response->truncated) {
-        return fail({Code::kResourceExhausted, where() + "the response is longer than " +
-                                                   std::to_string(pool_.options_.limits.max_answer_bytes) +
-                                                   " bytes"});
-      }
-      return end({std::move(response), true});
+      return response->truncated ? fail_too_long() : accept(*std::move(response));
     }
     const Code code = response.status().code();
     // In TLS 1.3 the server's verdict arrives after the request was written, but the server has not read it.
@@ -220,6 +208,67 @@ class Connections::Sending final : public Ticket {
     fail({code, where() + std::string(response.status().message())});
   }
 
+  void ask_on_stream() {
+    url_ = pool_.current_;
+    sent_before_ = sent_;
+    pool_.multiplexer_.send(
+        stream_.emplace(), request_.message, [this] { sent_ = true; },
+        [this](Result<http1::ClientResponse> response) {
+          response.ok() ? accept(*std::move(response)) : on_stream_failure(response.status());
+        });
+  }
+
+  void on_stream_failure(const Status& why) {
+    if (why.code() == Code::kResourceExhausted) return fail_too_long();
+    // These are probably dead too, and a write on one of them would have an unknown outcome.
+    pool_.idle_.remove_if([](const Idle& each) { return !each.reserved; });
+    if (base::reason_of(why) == base::Reason::kNotBegun) sent_ = sent_before_;
+    if (!sent_ || (request_.repeatable && !sent_before_)) return requeue();
+    fail({Code::kUnavailable, where() + why.message()});
+  }
+
+  /// The agent's limits on connections and on response memory. Rate limits are the caller's business.
+  bool lacks_room(const http1::ClientResponse& response) const {
+    return (response.status == 429 && response.body.starts_with(http1::kTooManyConnections)) ||
+           (response.status == 503 && request_.repeatable && response.body.starts_with(http1::kNoRoomToSend));
+  }
+
+  void accept(http1::ClientResponse&& response) {
+    const Lane& program = pool_.program();
+    if (lacks_room(response) &&
+        (extra_ || program.active.size() > program.limit || pool_.idle_.size() > program.limit)) {
+      if (response.status == 429) sent_ = sent_before_;
+      return give_way();
+    }
+    if (list_ == &program.active) pool_.window_.note_response(response.body.size());
+    end({std::move(response), true});
+  }
+
+  /// The program's extra calls may have caused a failure: allows fewer of them, and tries again.
+  void give_way() {
+    constexpr Duration kPause = std::chrono::milliseconds(20);  // for calls to end and connections to close
+    pool_.window_.note_refusal(pool_.program().active.size(), now());
+    pool_.trim_idle(Duration::zero());
+    if (list_ == &pool_.program().active) return requeue();
+    pause_ = pool_.env_.make_timer();
+    pause_->start(kPause, [this] { requeue(); });
+  }
+
+  /// Starts again from the front of the queue, with the same deadline.
+  void requeue() {
+    attempt_.reset();
+    stream_.reset();
+    tried_ = 0;
+    Lane& lane = pool_.lane(request_);
+    lane.queue.splice(lane.queue.begin(), *std::exchange(list_, &lane.queue), place_);
+    pool_.begin_next(lane);
+  }
+
+  void fail_too_long() {
+    fail({Code::kResourceExhausted, where() + "the response is longer than " +
+                                        std::to_string(pool_.options_.limits.max_answer_bytes) + " bytes"});
+  }
+
   void fail(const Status& why) { end({why, sent_}); }
 
   void end(Ending ending) {
@@ -233,7 +282,8 @@ class Connections::Sending final : public Ticket {
   void leave() {
     lifetime_.end();
     attempt_.reset();
-    handshake_.reset();
+    pause_.reset();
+    stream_.reset();
     connection_.reset();
     if (list_ == nullptr) return;
     std::exchange(list_, nullptr)->erase(place_);
@@ -244,6 +294,7 @@ class Connections::Sending final : public Ticket {
   Request request_;
   Done done_;
   std::unique_ptr<env::Timer> timer_;
+  std::unique_ptr<env::Timer> pause_;
   std::list<Sending*>* list_ = nullptr;  // where it stands
   std::list<Sending*>::iterator place_{};
   Duration began_{};
@@ -251,12 +302,13 @@ class Connections::Sending final : public Ticket {
   std::size_t url_ = 0;
   std::size_t tried_ = 0;
   Status failure_;
+  bool extra_ = false;  // it began beyond Lane::limit
   bool reused_ = false;
   bool sent_ = false;
   bool sent_before_ = false;  // on an earlier connection
   http1::EncodedRequest encoded_;
-  std::unique_ptr<health::Dialer::Attempt> attempt_;
-  std::unique_ptr<tls::Handshake> handshake_;
+  std::unique_ptr<Connector::Attempt> attempt_;
+  std::optional<Multiplexer::Stream> stream_;
   std::unique_ptr<http1::ClientConnection> connection_;
   base::Lifetime lifetime_;
 };
@@ -266,8 +318,8 @@ Connections::Connections(env::Env& env, const Options& options, std::vector<Serv
     : env_(env),
       options_(options),
       urls_(std::move(urls)),
-      tls_(std::move(tls)),
-      dialer_(env),
+      connector_(env, options, std::move(tls)),
+      multiplexer_(env, options.limits, connector_, [this] { begin_next(program()); }),
       waiting_{.limit = options.limits.max_waiting},
       turns_(env.make_timer()) {
   for (Lane& each : by_traffic_) each.limit = options.limits.max_connections;
@@ -277,14 +329,16 @@ Connections::Connections(env::Env& env, const Options& options, std::vector<Serv
 Connections::~Connections() = default;
 
 std::unique_ptr<Connections::Ticket> Connections::send(Request request, Done done) {
+  if (request.traffic == Traffic::kProgram && !Multiplexer::can_carry(request.message))
+    request.traffic = Traffic::kBulk;
   Lane& own = lane(request);
   auto sending = std::make_unique<Sending>(*this, std::move(request), std::move(done));
-  if (own.active.size() < own.limit) {
+  if (own.queue.empty() && has_room(own)) {
     sending->begin();
   } else if (own.queue.size() < options_.limits.max_queued) {
     sending->queue();
     if (&own == &waiting_) log_crowding();
-    arm_turns();
+    begin_next(own);
   } else {
     sending->fail_later({Code::kResourceExhausted, "too many requests are waiting for a connection (limit " +
                                                        std::to_string(options_.limits.max_queued) + ")"});
@@ -304,33 +358,66 @@ void Connections::log_crowding() {
           "AgentOptions::max_blocking_queries, or use discoveryd 0.3 or later as the agent");
 }
 
-void Connections::begin_next(Lane& lane) {
-  if (lane.queue.empty() || lane.active.size() >= lane.limit) return;
-  lane.queue.front()->begin();
-  arm_turns();
+bool Connections::has_room(const Lane& lane) {
+  if (lane.active.size() < lane.limit) return true;
+  if (&lane != &program()) return false;
+  const Duration now = env_.clock().monotonic();
+  std::size_t capacity = multiplexer_.capacity(now);
+  if (capacity == 0) multiplexer_.connect(urls_[current_]);
+  if (multiplexer_.unsupported()) capacity = kMaxProgramConnections;
+  return lane.active.size() < std::min(capacity, window_.size(now));
 }
 
-std::unique_ptr<http1::ClientConnection> Connections::take_idle() {
-  if (idle_.empty()) return nullptr;
-  auto connection = std::move(idle_.back().connection);
-  idle_.pop_back();
+void Connections::begin_next(Lane& lane) {
+  if (lane.queue.empty()) return;
+  while (!lane.queue.empty() && has_room(lane)) lane.queue.front()->begin();
+  if (&lane == &waiting_) arm_turns();
+}
+
+void Connections::disconnect() {
+  idle_.clear();
+  multiplexer_.reset();
+}
+
+std::unique_ptr<http1::ClientConnection> Connections::take_idle(bool urgent) {
+  const auto found =
+      std::find_if(idle_.rbegin(), idle_.rend(), [&](const Idle& each) { return urgent || !each.reserved; });
+  if (found == idle_.rend()) return nullptr;
+  auto connection = std::move(found->connection);
+  idle_.erase(std::next(found).base());
   connection->on_close(nullptr);
   return connection;
 }
 
-void Connections::keep(std::size_t url, std::unique_ptr<http1::ClientConnection> connection) {
+void Connections::trim_idle(Duration age) {
+  const Duration past = env_.clock().monotonic() - age;
+  const auto has_surplus = [this] { return idle_.size() > options_.limits.max_connections; };
+  for (auto each = idle_.begin(); has_surplus() && each != idle_.end() && each->since <= past;)
+    each = each->reserved ? std::next(each) : idle_.erase(each);
+  if (!has_surplus() || trimmer_) return;
+  trimmer_ = env_.make_timer();
+  trimmer_->start(kSurplusIdleTimeout, [this] {
+    const auto expired = std::move(trimmer_);
+    trim_idle(kSurplusIdleTimeout);
+  });
+}
+
+void Connections::keep(std::size_t url, std::unique_ptr<http1::ClientConnection> connection, bool urgent) {
   if (url != current_) return;
-  if (idle_.size() >= options_.limits.max_connections) idle_.pop_front();
-  idle_.push_back({url, std::move(connection)});
+  if (urgent) {
+    for (Idle& each : idle_) each.reserved = false;
+  }
+  idle_.push_back({std::move(connection), env_.clock().monotonic(), urgent});
   const auto at = std::prev(idle_.end());
   at->connection->on_close([this, at] {
     idle_.erase(at);
     if (idle_closed_) idle_closed_();
   });
+  trim_idle(multiplexer_.unsupported() ? kSurplusIdleTimeout : Duration::zero());
 }
 
 void Connections::break_off(const Status& why) {
-  idle_.clear();
+  disconnect();
   // Who is told may ask anew; those are not meant.
   std::vector<std::pair<Sending*, base::Lifetime::Token>> ending;
   for (const Lane* each : {&waiting_, &streams_}) {
@@ -342,13 +429,13 @@ void Connections::break_off(const Status& why) {
 }
 
 std::unique_ptr<Connections> Connections::to_url(std::size_t url) const {
-  return std::make_unique<Connections>(env_, options_, std::vector{urls_.at(url)}, tls_);
+  return std::make_unique<Connections>(env_, options_, std::vector{urls_.at(url)}, connector_.tls());
 }
 
 void Connections::try_next_url() {
   if (urls_.size() < 2) return;
   current_ = (current_ + 1) % urls_.size();
-  idle_.clear();
+  disconnect();
 }
 
 void Connections::arm_turns() {

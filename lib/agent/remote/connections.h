@@ -14,10 +14,12 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
+#include "lib/agent/remote/call_window.h"
+#include "lib/agent/remote/connector.h"
+#include "lib/agent/remote/multiplexer.h"
 #include "lib/agent/remote/options.h"
 #include "lib/agent/remote/server_url.h"
 #include "lib/foundation/env/env.h"
-#include "lib/net/dial/dial.h"
 #include "lib/net/http1/client.h"
 #include "lib/net/tls/connection.h"
 
@@ -26,6 +28,7 @@ namespace discovery::remote {
 /// Each kind has its own queue and connections, so that none waits behind another.
 enum class Traffic : std::uint8_t {
   kProgram,       ///< the program's reads and writes
+  kBulk,          ///< those of them that the Multiplexer cannot carry; chosen by Connections
   kLongPoll,      ///< its raw blocking queries
   kWatch,         ///< the first read of a watch
   kLock,          ///< opening and closing sessions, acquiring and releasing
@@ -58,6 +61,9 @@ struct Ending {
 /// Keep-alive connections to one agent, or to the first of several that can be reached. A kept connection
 /// that turns out to be closed is replaced, and the request repeated, where that does no harm.
 ///
+/// When Traffic::kProgram outgrows its connections, it moves to one HTTP/2 connection, or gets more
+/// connections if the agent has no HTTP/2.
+///
 /// Threads: the loop's. Blocks: never. What it hands out must be gone before it.
 class Connections {
  public:
@@ -78,9 +84,9 @@ class Connections {
   Connections(const Connections&) = delete;
   Connections& operator=(const Connections&) = delete;
 
-  bool uses_tls() const noexcept { return tls_ != nullptr; }
+  bool uses_tls() const noexcept { return connector_.tls() != nullptr; }
   /// For connections that are opened from now on.
-  void set_tls(std::shared_ptr<const tls::Context> tls) { tls_ = std::move(tls); }
+  void set_tls(std::shared_ptr<const tls::Context> tls) { connector_.set_tls(std::move(tls)); }
 
   /// Sends a request as soon as there is a connection for it. `done` is called from the loop, never inside
   /// this call. Failures: kUnavailable (no connection, or it broke), kDeadlineExceeded, kResourceExhausted
@@ -114,8 +120,9 @@ class Connections {
     std::list<Sending*> queue{};
   };
   struct Idle {
-    std::size_t url = 0;
     std::unique_ptr<http1::ClientConnection> connection;
+    Duration since{};
+    bool reserved = false;  ///< for renewals and the like, in case the agent accepts no new connection
   };
 
   /// A connection that sessions are bound to. Closing it would end them all, so it outlives requests that are
@@ -131,18 +138,25 @@ class Connections {
     if (request.on_body) return streams_;
     return request.waits ? waiting_ : by_traffic_[static_cast<std::size_t>(request.traffic)];
   }
+  Lane& program() noexcept { return by_traffic_[static_cast<std::size_t>(Traffic::kProgram)]; }
+  bool has_room(const Lane& lane);
+  /// Leaves the connections to the agent in use, except those with a request.
+  void disconnect();
   void log_crowding();
   void begin_next(Lane& lane);
-  std::unique_ptr<http1::ClientConnection> take_idle();
-  void keep(std::size_t url, std::unique_ptr<http1::ClientConnection> connection);
+  std::unique_ptr<http1::ClientConnection> take_idle(bool urgent);
+  void keep(std::size_t url, std::unique_ptr<http1::ClientConnection> connection, bool urgent);
+  /// Closes the idle connections beyond Limits::max_connections that have been idle for `age`.
+  void trim_idle(Duration age);
   void arm_turns();
   void end_turns();
 
   env::Env& env_;
   const Options& options_;
   const std::vector<ServerUrl> urls_;
-  std::shared_ptr<const tls::Context> tls_;
-  health::Dialer dialer_;
+  Connector connector_;
+  Multiplexer multiplexer_;
+  CallWindow window_;
   http1::BufferPool buffers_;
   std::size_t current_ = 0;  // the URL that was reached last
   std::array<Lane, static_cast<std::size_t>(Traffic::kProbe) + 1> by_traffic_;
@@ -153,6 +167,7 @@ class Connections {
   std::list<Bound> bound_;
   UniqueFunction<void()> idle_closed_;
   std::unique_ptr<env::Timer> turns_;
+  std::unique_ptr<env::Timer> trimmer_;  // null unless it is running
 };
 
 }  // namespace discovery::remote

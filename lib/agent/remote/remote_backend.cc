@@ -96,10 +96,18 @@ Traffic traffic_of(const model::Command& command) {
   return locks || std::holds_alternative<model::SessionCommand>(command) ? Traffic::kLock : Traffic::kProgram;
 }
 
+/// What the body of the response to a command contains.
+enum class OutcomeKind : std::uint8_t { kBoolean, kTxn, kSession, kRollback };
+
+OutcomeKind outcome_kind(const model::Command& command) {
+  if (std::holds_alternative<model::TxnCommand>(command)) return OutcomeKind::kTxn;
+  if (std::holds_alternative<model::RollbackCommand>(command)) return OutcomeKind::kRollback;
+  return makes_session(command) ? OutcomeKind::kSession : OutcomeKind::kBoolean;
+}
+
 /// What a change has come to.
-Result<model::Outcome> read_outcome(const model::Command& command, const http1::ClientResponse& response) {
-  const bool is_txn = std::holds_alternative<model::TxnCommand>(command);
-  if (is_txn && (response.status == 200 || response.status == 409)) {
+Result<model::Outcome> read_outcome(OutcomeKind kind, const http1::ClientResponse& response) {
+  if (kind == OutcomeKind::kTxn && (response.status == 200 || response.status == 409)) {
     Result<model::TxnResults> results = decode_txn(response.body);
     if (!results.ok()) return failure_of(results.status(), true, true);
     model::Outcome outcome{.index = latest_index(*results), .result = results->errors.empty()};
@@ -109,12 +117,12 @@ Result<model::Outcome> read_outcome(const model::Command& command, const http1::
   if (Status failure = failure_of(response, true); !failure.ok()) return failure;
   model::Outcome outcome;
   Status status;
-  if (makes_session(command)) {
+  if (kind == OutcomeKind::kSession) {
     MadeSession made;
     status = codec::from_json(response.body, made, kTolerant);
     if (status.ok() && made.id.empty()) status = makes_no_sense("the session has no ID");
     outcome.id = std::move(made.id);
-  } else if (std::holds_alternative<model::RollbackCommand>(command)) {
+  } else if (kind == OutcomeKind::kRollback) {
     KvRollbackResult result;
     status = codec::from_json(response.body, result, kTolerant);
     outcome = model::rollback_outcome(std::move(result));
@@ -181,7 +189,9 @@ class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
       if (Status status = check_key(kv->key); !status.ok()) return done(std::move(status));
     }
     if (kv != nullptr && tells_index(*kv)) {
-      command = model::TxnCommand{.operations = {std::move(*kv)}};
+      model::TxnCommand txn;
+      txn.operations.emplace_back(std::move(*kv));
+      command = std::move(txn);
       done = [done = std::move(done)](Result<model::Outcome> outcome) mutable {
         done(outcome.ok() ? of_one_key(*outcome) : std::move(outcome));
       };
@@ -193,10 +203,10 @@ class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
                  .repeatable = spelled->repeatable,
                  .binds_session = binds_session,
                  .traffic = traffic},
-                call, [command = std::move(command), done = std::move(done)](Ending ending) mutable {
+                call, [kind = outcome_kind(command), done = std::move(done)](Ending ending) mutable {
                   if (!ending.response.ok())
                     return done(failure_of(ending.response.status(), ending.sent, true));
-                  done(read_outcome(command, *ending.response));
+                  done(read_outcome(kind, *ending.response));
                 });
   }
 

@@ -1,5 +1,6 @@
 #include "lib/net/http2/client.h"
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <cstring>
@@ -14,6 +15,8 @@ namespace {
 constexpr std::size_t kReadBytes = 16384;
 /// So much is gathered for one write.
 constexpr std::size_t kWriteBytes = 65536;
+constexpr std::size_t kUsualResponseFields = 12;
+constexpr std::size_t kMinCallbackBatch = 8;
 
 }  // namespace
 
@@ -63,6 +66,7 @@ struct ClientConnection::Callbacks {
       return 0;
     }
     exchange->response.fields.clear();  // of an interim answer
+    exchange->response.fields.reserve(kUsualResponseFields);
     std::from_chars(text.data(), text.data() + text.size(), exchange->response.status);
     return 0;
   }
@@ -96,9 +100,9 @@ struct ClientConnection::Callbacks {
     ClientConnection& self = connection(user);
     const auto found = self.exchanges_.find(stream);
     if (found == self.exchanges_.end()) return 0;
-    Exchange exchange = std::move(found->second);
-    self.exchanges_.erase(found);
-    if (error != NGHTTP2_NO_ERROR && exchange.failure.ok()) {
+    const auto closed = self.exchanges_.extract(found);
+    Exchange& exchange = closed.mapped();
+    if (!exchange.response_complete && exchange.failure.ok()) {
       exchange.failure = base::failure(
           Code::kUnavailable, error == NGHTTP2_REFUSED_STREAM ? base::Reason::kNotBegun : base::Reason::kNone,
           "the server reset the stream with HTTP/2 error code " + std::to_string(error));
@@ -111,9 +115,11 @@ struct ClientConnection::Callbacks {
     ClientConnection& self = connection(user);
     if ((frame->hd.type == NGHTTP2_HEADERS || frame->hd.type == NGHTTP2_DATA) &&
         (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0) {
+      Exchange* const exchange = find(user, frame->hd.stream_id);
+      if (exchange == nullptr) return 0;
+      exchange->response_complete = true;
+      if (exchange->observer == nullptr) return 0;
       // A complete response also ends a streamed request that is still open.
-      const Exchange* const exchange = find(user, frame->hd.stream_id);
-      if (exchange == nullptr || exchange->observer == nullptr) return 0;
       nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, frame->hd.stream_id, NGHTTP2_NO_ERROR);
       return on_stream_close(session, frame->hd.stream_id, NGHTTP2_NO_ERROR, user);
     }
@@ -124,6 +130,13 @@ struct ClientConnection::Callbacks {
     if (found == self.pings_.end()) return 0;
     self.decided_.emplace_back([done = std::move(found->second)]() mutable { done({}); });
     self.pings_.erase(found);
+    return 0;
+  }
+
+  static int before_frame_sent(nghttp2_session*, const nghttp2_frame* frame, void* user) {
+    if (frame->hd.type != NGHTTP2_HEADERS) return 0;
+    const Exchange* const exchange = find(user, frame->hd.stream_id);
+    if (exchange != nullptr && exchange->on_sent) exchange->on_sent();
     return 0;
   }
 
@@ -166,6 +179,7 @@ Status ClientConnection::begin() {
   nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, Callbacks::on_data);
   nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, Callbacks::on_stream_close);
   nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, Callbacks::on_frame);
+  nghttp2_session_callbacks_set_before_frame_send_callback(callbacks, Callbacks::before_frame_sent);
   nghttp2_session_callbacks_set_error_callback2(callbacks, Callbacks::on_error);
   nghttp2_session* session = nullptr;
   nghttp2_option* option = nullptr;
@@ -195,9 +209,10 @@ std::int32_t ClientConnection::ask(Request request, Answered done, StreamObserve
     tell_soon();
     return 0;
   }
-  std::vector<nghttp2_nv> fields = {
-      name_value(":method", request.method), name_value(":scheme", request.scheme),
-      name_value(":authority", request.authority), name_value(":path", request.path)};
+  std::vector<nghttp2_nv> fields;
+  fields.reserve(4 + request.fields.size());
+  fields = {name_value(":method", request.method), name_value(":scheme", request.scheme),
+            name_value(":authority", request.authority), name_value(":path", request.path)};
   for (const Field& field : request.fields) fields.push_back(name_value(field.name, field.value));
   const nghttp2_data_provider body{{}, Callbacks::read_body};
   const bool has_body = observer != nullptr || !request.body.empty();
@@ -213,12 +228,13 @@ std::int32_t ClientConnection::ask(Request request, Answered done, StreamObserve
   exchanges_.emplace(stream, Exchange{.body = std::move(request.body),
                                       .done = std::move(done),
                                       .observer = observer,
-                                      .body_complete = observer == nullptr});
+                                      .body_complete = observer == nullptr,
+                                      .on_sent = std::move(request.on_sent)});
   if (keepalive_ && exchanges_.size() == 1 && !probing_) {
     silent_since_ = env_.clock().monotonic();
     check_liveness();
   }
-  send();
+  send_soon();
   return stream;
 }
 
@@ -229,7 +245,7 @@ void ClientConnection::cancel(std::int32_t stream) {
   if (exchange.mapped().observer != nullptr)
     decided_.emplace_back([owner = std::move(exchange.mapped().done)] {});
   nghttp2_submit_rst_stream(session_.get(), NGHTTP2_FLAG_NONE, stream, NGHTTP2_CANCEL);
-  send();
+  send_soon();
 }
 
 void ClientConnection::write(std::int32_t stream, std::string_view data, bool last) {
@@ -313,6 +329,15 @@ void ClientConnection::on_read(const Result<std::size_t>& size) {
   tell();  // may destroy this
 }
 
+void ClientConnection::send_soon() {
+  if (std::exchange(send_posted_, true)) return;
+  env_.post(lifetime_.guard([this] {
+    send_posted_ = false;
+    send();
+    tell();
+  }));
+}
+
 void ClientConnection::send() {
   if (writing_ || !failure_.ok()) return;
   out_.clear();
@@ -345,15 +370,19 @@ void ClientConnection::conclude(Exchange& exchange) {
     std::string& body = exchange.response.body;
     if (body.size() > limits_.max_body_bytes) body.erase(0, body.size() - limits_.max_body_bytes);
   }
-  decided_.emplace_back([ended = std::move(exchange)]() mutable {
-    if (!ended.failure.ok()) return ended.done(ended.failure);
-    ended.done(std::move(ended.response));
+  if (!exchange.failure.ok()) {
+    decided_.emplace_back([done = std::move(exchange.done), why = exchange.failure]() mutable { done(why); });
+    return;
+  }
+  decided_.emplace_back([done = std::move(exchange.done), response = std::move(exchange.response)]() mutable {
+    done(std::move(response));
   });
 }
 
 void ClientConnection::fail(Status why) {
   if (!failure_.ok()) return;
   failure_ = std::move(why);
+  stream_->close();
   for (auto& [stream, exchange] : exchanges_) {
     exchange.failure = failure_;
     conclude(exchange);
@@ -371,11 +400,25 @@ void ClientConnection::tell_soon() {
 }
 
 void ClientConnection::tell() {
+  if (yielding_) return;
   const auto alive = lifetime_.token();
-  for (auto& decided : std::exchange(decided_, {})) {
+  if (decided_.size() > 1) tell_soon();  // a callback that calls exit() does not return
+  const std::size_t batch = std::max(kMinCallbackBatch, (exchanges_.size() + decided_.size()) / 2);
+  for (std::size_t due = std::min(decided_.size(), batch); due > 0 && !decided_.empty(); --due) {
+    UniqueFunction<void()> decided = std::move(decided_.front());
+    decided_.pop_front();
     decided();
     if (alive.expired()) return;
   }
+  if (decided_.empty()) return;
+  // The requests that these callbacks have posted go out first. Otherwise all calls move in one convoy, and
+  // the client and the server take turns instead of working at the same time.
+  yielding_ = true;
+  send_soon();
+  env_.post(lifetime_.guard([this] {
+    yielding_ = false;
+    tell();
+  }));
 }
 
 }  // namespace discovery::http2

@@ -5,6 +5,8 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -30,6 +32,8 @@ struct Request {
   std::string path = "/";
   std::vector<Field> fields{};
   std::string body{};
+  /// Called when the request is passed to the socket, unless it has ended. Must not use the connection.
+  std::function<void()> on_sent{};
 };
 
 struct Response {
@@ -79,7 +83,8 @@ class ClientConnection {
   ClientConnection(const ClientConnection&) = delete;
   ClientConnection& operator=(const ClientConnection&) = delete;
 
-  /// Sends a request. Errors: kUnavailable (the connection broke, or the server gave the request up),
+  /// Sends a request, in one write with the others that are ready.
+  /// Errors: kUnavailable (the connection broke, or the server gave the request up),
   /// kResourceExhausted (the answer is beyond the limits), kFailedPrecondition (this is no HTTP/2).
   /// Reason::kNotBegun means that the server has not processed the request.
   /// Returns the stream's ID. With an `observer`, which lives as long as `done`, both bodies are streamed.
@@ -113,6 +118,8 @@ class ClientConnection {
     Answered done{};
     StreamObserver* observer = nullptr;
     bool body_complete = true;
+    bool response_complete = false;
+    std::function<void()> on_sent{};
   };
   struct Callbacks;  // what nghttp2 calls
   using Session = std::unique_ptr<nghttp2_session, decltype(&::nghttp2_session_del)>;
@@ -122,6 +129,7 @@ class ClientConnection {
   void read();
   void on_read(const Result<std::size_t>& size);
   void send();
+  void send_soon();
   void check_liveness();
   /// Queues the callback of an exchange that has ended.
   void conclude(Exchange& exchange);
@@ -136,11 +144,13 @@ class ClientConnection {
   std::map<std::int32_t, Exchange> exchanges_;  // by the stream's number
   std::map<std::uint64_t, Ponged> pings_;       // by what they carry
   std::uint64_t last_ping_ = 0;
-  std::vector<UniqueFunction<void()>> decided_;  // callbacks that are due
-  Status failure_;                               // why the connection is over
-  bool is_foreign_ = false;                      // the peer speaks something else
+  std::deque<UniqueFunction<void()>> decided_;  // callbacks that are due
+  Status failure_;                              // why the connection is over
+  bool is_foreign_ = false;                     // the peer speaks something else
   bool writing_ = false;
-  std::string out_;  // on its way
+  bool send_posted_ = false;
+  bool yielding_ = false;  // between two batches of callbacks
+  std::string out_;        // on its way
   std::unique_ptr<char[]> in_;
   std::unique_ptr<env::Timer> keepalive_;  // null: no keepalive
   Duration silent_since_{};

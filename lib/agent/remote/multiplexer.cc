@@ -1,0 +1,155 @@
+#include "lib/agent/remote/multiplexer.h"
+
+#include <algorithm>
+#include <chrono>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "lib/foundation/base/backoff.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/net/http2/client.h"
+
+namespace discovery::remote {
+namespace {
+
+constexpr std::size_t kMaxSharedRequestBytes = 16U << 10;
+/// How much of a large response can be ahead of a small one.
+constexpr std::int32_t kSharedWindowBytes = 1 << 20;
+constexpr std::size_t kMaxSharedStreams = 512;
+/// A connection that has answered no request for this long may be dead, and gets no more.
+constexpr Duration kMaxSharedSilence = std::chrono::seconds(1);
+constexpr Duration kReconnectPause = std::chrono::milliseconds(100);
+constexpr base::Backoff kRejectionBackoff{std::chrono::seconds(2), std::chrono::minutes(1), 0.5};
+
+http2::Request to_http2(const http1::ClientRequest& request, const ServerUrl& url) {
+  http2::Request converted{.method = request.method,
+                           .scheme = url.tls ? "https" : "http",
+                           .authority = url.authority,
+                           .path = url.prefix + request.target,
+                           .body = request.body};
+  for (std::string_view rest = request.headers.lines(); !rest.empty();) {
+    const std::string_view line = rest.substr(0, rest.find('\r'));
+    rest.remove_prefix(line.size() + 2);
+    const std::size_t colon = line.find(':');  // nghttp2 converts names to lower case
+    converted.fields.push_back(
+        {std::string(line.substr(0, colon)), std::string(base::trim(line.substr(colon + 1)))});
+  }
+  // Consul checks its size limits against this field.
+  if (!request.body.empty())
+    converted.fields.push_back({"content-length", std::to_string(request.body.size())});
+  return converted;
+}
+
+http1::ClientResponse to_http1(http2::Response response) {
+  http1::ClientResponse converted{.status = response.status,
+                                  .reason = std::string(http1::reason_phrase(response.status)),
+                                  .body = std::move(response.body)};
+  converted.body_size = converted.body.size();
+  converted.headers.reserve(response.fields.size());
+  for (http2::Field& field : response.fields)
+    converted.headers.emplace_back(std::move(field.name), std::move(field.value));
+  return converted;
+}
+
+}  // namespace
+
+struct Multiplexer::Connection {
+  std::unique_ptr<http2::ClientConnection> http2;
+  std::optional<Duration> unanswered_since;
+  bool failed = false;  // a stream has, which may happen to the next one too
+};
+
+Multiplexer::Stream::~Stream() {
+  if (connection_) connection_->http2->cancel(id_);
+}
+
+Multiplexer::Multiplexer(env::Env& env, const Limits& limits, Connector& connector,
+                         std::function<void()> on_change)
+    : env_(env),
+      limits_(limits),
+      connector_(connector),
+      on_change_(std::move(on_change)),
+      timer_(env.make_timer()) {}
+
+bool Multiplexer::can_carry(const http1::ClientRequest& request) {
+  const std::string_view lines = request.headers.lines();
+  const auto is_visible = [](char c) { return c > ' ' && c <= '~'; };
+  return request.target.size() + lines.size() + request.body.size() <= kMaxSharedRequestBytes &&
+         (request.method == "GET" || request.method == "PUT" || request.method == "DELETE") &&
+         request.target.starts_with('/') &&
+         std::all_of(request.target.begin(), request.target.end(), is_visible) &&
+         std::all_of(lines.begin(), lines.end(),
+                     [&](char c) { return is_visible(c) || c == ' ' || c == '\r' || c == '\n'; });
+}
+
+void Multiplexer::connect(const ServerUrl& url) {
+  if (connection_ || !std::exchange(may_connect_, false)) return;
+  url_ = &url;
+  attempt_ = connector_.connect(url, "h2,http/1.1", limits_.connect_timeout,
+                                std::bind_front(&Multiplexer::on_connected, this));
+}
+
+void Multiplexer::on_connected(Result<std::unique_ptr<env::Stream>> stream) {
+  if (!stream.ok()) return end_attempt(kReconnectPause);
+  if (url_->tls && tls::negotiated_protocol(**stream) != http2::kProtocol) return on_rejected();
+  auto opened = http2::ClientConnection::open(
+      env_, *std::move(stream),
+      {.max_body_bytes = limits_.max_answer_bytes, .window_bytes = kSharedWindowBytes});
+  if (!opened.ok()) return end_attempt(kReconnectPause);
+  candidate_ = std::make_shared<Connection>();
+  candidate_->http2 = *std::move(opened);
+  timer_->start(limits_.connect_timeout, [this] { on_rejected(); });
+  candidate_->http2->ping([this](const Status& status) {
+    if (!status.ok()) return on_rejected();
+    connection_ = candidate_;
+    rejections_ = 0;
+    end_attempt(kReconnectPause);
+  });
+}
+
+void Multiplexer::on_rejected() { end_attempt(kRejectionBackoff.jittered(rejections_++, env_.random())); }
+
+void Multiplexer::end_attempt(Duration pause) {
+  attempt_.reset();
+  candidate_.reset();
+  timer_->start(pause, [this] {
+    may_connect_ = true;
+    on_change_();
+  });
+  on_change_();
+}
+
+void Multiplexer::reset() {
+  timer_->cancel();
+  attempt_.reset();
+  candidate_.reset();
+  connection_.reset();
+  rejections_ = 0;
+  may_connect_ = true;
+}
+
+std::size_t Multiplexer::capacity(Duration now) {
+  if (connection_ && (connection_->failed || !connection_->http2->accepts_requests() ||
+                      now - connection_->unanswered_since.value_or(now) > kMaxSharedSilence))
+    connection_.reset();
+  return connection_ ? std::min(connection_->http2->stream_limit(), kMaxSharedStreams) : 0;
+}
+
+void Multiplexer::send(Stream& stream, const http1::ClientRequest& request, std::function<void()> on_sent,
+                       http1::ClientConnection::Done done) {
+  if (!connection_->unanswered_since) connection_->unanswered_since = env_.clock().monotonic();
+  http2::Request converted = to_http2(request, *url_);
+  converted.on_sent = std::move(on_sent);
+  auto on_response = [&connection = *connection_,
+                      done = std::move(done)](Result<http2::Response> response) mutable {
+    connection.unanswered_since.reset();
+    if (response.ok()) return done(to_http1(*std::move(response)));
+    if (response.status().code() != Code::kResourceExhausted) connection.failed = true;
+    done(response.status());
+  };
+  stream.connection_ = connection_;
+  stream.id_ = connection_->http2->ask(std::move(converted), stream.lifetime_.guard(std::move(on_response)));
+}
+
+}  // namespace discovery::remote
