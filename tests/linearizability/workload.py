@@ -8,10 +8,12 @@ import itertools
 import json
 import random
 import re
+import subprocess
 import tarfile
 import threading
 import time
 
+from harness.agent import BUILD
 from harness.network import NO_REPLY, connect, exchange
 
 REGISTERS = ("a", "b", "c")
@@ -203,6 +205,38 @@ class Client:
         return status == 200
 
 
+class LibraryClient(Client):
+    """Calls through the library. A write that fails with any code but kUnknownOutcome is not recorded, so no read may see it."""
+
+    def __init__(self, history, address):
+        super().__init__(history, address)
+        self.program = subprocess.Popen([f"{BUILD}/tests/library_client", f"http://{address}:8500"],
+                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+
+    def _ask(self, *words):
+        print(*words, file=self.program.stdin, flush=True)
+        line = self.program.stdout.readline()
+        assert line, "library_client has exited"
+        return line.removesuffix("\n").split(" ")
+
+    def get(self, key):
+        call = self.history.now()
+        outcome, *entry = self._ask("get", key)
+        if outcome != "ok":
+            return None
+        value = entry[1].removeprefix(f"<{key}=").removesuffix(">")
+        self._record("library-get", call, "ok", read={key: value})
+        return value, entry[0]
+
+    def put(self, key, expected=None):
+        value, call = self._fresh(), self.history.now()
+        verb, index, condition = ("cas", expected[1], {"expect": {key: expected[0]}}) if expected else ("put", "", {})
+        [outcome] = self._ask(verb, key, f"<{key}={value}>", index)
+        if outcome != "failed":
+            self._record(f"library-{verb}", call, outcome, write={key: value}, **condition)
+        return outcome == "ok"
+
+
 def _archive(files, index_ahead):
     meta = json.loads(files["meta.json"])
     meta["Index"] += index_ahead
@@ -237,15 +271,20 @@ def _watch(client, chance):
     client.watch(chance.choice(KEYS), consistent=chance.random() < 0.5)
 
 
+def _use_library(client, chance):
+    chance.choice([client.get, client.get, client.put, client.cas])(chance.choice(REGISTERS))
+
+
 class Workload:
-    """A writer, a reader and a watcher at each address, until stop()."""
+    """A writer, a reader, a watcher and a user of the library at each address, until stop()."""
 
     def __init__(self, history, addresses, seed):
         self.errors = []
         self._stopping = threading.Event()
         self._threads = []
-        for number, (address, act) in enumerate(itertools.product(addresses, (_write, _read, _watch))):
-            arguments = (act, Client(history, address), random.Random(f"{seed}/{number}"))
+        for number, (address, act) in enumerate(itertools.product(addresses, (_write, _read, _watch, _use_library))):
+            client = (LibraryClient if act is _use_library else Client)(history, address)
+            arguments = (act, client, random.Random(f"{seed}/{number}"))
             self._threads.append(threading.Thread(target=self._work, args=arguments, daemon=True))
             self._threads[-1].start()
 
