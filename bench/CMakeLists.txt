@@ -8,6 +8,11 @@ foreach(source ${bench_sources})
   target_link_libraries(${name} PRIVATE discovery_internal)
 endforeach()
 
+# Remote mode's memory is measured with the library that its users link.
+add_executable(kv_load_client kv_load_bench.cc)
+discovery_own_code(kv_load_client)
+target_link_libraries(kv_load_client PRIVATE discovery::client)
+
 # A build without tests need not have cpp-httplib.
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(HTTPLIB IMPORTED_TARGET cpp-httplib)

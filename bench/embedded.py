@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Compares three embedded servers with three discoveryd: idle memory, and durable puts at the leader and at a follower.
 
-    scripts/build release discoveryd embedded_bench && make -C bench/side_by_side && bench/embedded.py      (as root)
+    scripts/build release discoveryd kv_load_bench && make -C bench/side_by_side && bench/embedded.py      (as root)
 """
 
 import importlib
@@ -25,7 +25,7 @@ def anonymous_kib(pid: int) -> int:
 
 class EmbeddedServer:
     def __init__(self, address: str) -> None:
-        command = [f"{agent.BUILD}/bench/embedded_bench", f"e{address[-1]}", address, EMBEDDED[0]]
+        command = [f"{agent.BUILD}/bench/kv_load_bench", "server", f"e{address[-1]}", address, EMBEDDED[0]]
         self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
         self.read()
         self.kib_before_start = anonymous_kib(self.process.pid)
@@ -36,8 +36,8 @@ class EmbeddedServer:
         return str(self.process.stdout.readline())
 
     def put_rate(self) -> float:
-        print(CONCURRENCY, SECONDS, file=self.process.stdin, flush=True)
-        return float(self.read())
+        print("put", CONCURRENCY, SECONDS, file=self.process.stdin, flush=True)
+        return int(self.read().split()[1]) / SECONDS
 
 
 def http_put_rate(address: str, requests: str) -> float:

@@ -31,6 +31,7 @@ PLOTTED = {"cluster": ("etcd 3.7", "Three servers: {} ({})"), "writes": ("Consul
 def sections(consul: str) -> dict[str, list[str]]:
     beside_consul = ["--agent", DAEMON, "--consul", consul]
     return {
+        "library": [*WITH_ETCD, "bench/library_beside_etcd.py", "--seconds=1.5", "--consul", consul],
         "cluster": [*WITH_ETCD, "bench/beside_etcd.py", "--rounds=5", "--seconds=1.5"],
         "writes": ["bench/single_server.py", "writes", "--rounds=5"],
         "counts": [*WITH_ETCD, "bench/write_cost.py"],
@@ -111,7 +112,7 @@ def main() -> int:
     if os.geteuid() != 0:
         parser.error("run it as root: the benchmarks make network namespaces")
     os.chdir(ROOT)
-    subprocess.run(["scripts/build", "release", "discoveryd", "change_cost_bench"], check=True)
+    subprocess.run(["scripts/build", "release", "discoveryd", "change_cost_bench", "kv_load_bench", "kv_load_client"], check=True)
     subprocess.run(["make", "-s", "-C", "bench/side_by_side"], check=True)
     write_section("machine", machine())
     failed = []

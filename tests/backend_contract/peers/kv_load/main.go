@@ -4,11 +4,13 @@
 //
 // Puts write new values of 100 bytes to 100 keys per client. Gets are linearizable reads of one key.
 // A transaction writes such values to 64 of 6,400 keys.
+// With KV_LOAD_PASSWORD, it logs in to etcd as the user "load" over TLS, trusting SSL_CERT_FILE.
 // It prints the number of operations and their p99 latency in microseconds, and exits with 1 if one fails.
 package main
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/base64"
 	"fmt"
 	"io"
@@ -44,7 +46,11 @@ type store struct {
 }
 
 func etcd(ctx context.Context, address string) store {
-	client := must(clientv3.New(clientv3.Config{Endpoints: []string{address}}))
+	config := clientv3.Config{Endpoints: []string{address}}
+	if password := os.Getenv("KV_LOAD_PASSWORD"); password != "" {
+		config.TLS, config.Username, config.Password = &tls.Config{}, "load", password
+	}
+	client := must(clientv3.New(config))
 	return store{
 		put: func(key, value string) { must(client.Put(ctx, key, value)) },
 		get: func(key string) { must(client.Get(ctx, key)) },
