@@ -73,6 +73,8 @@ struct Leaves::Entry {
   Duration ends_at{};
   Duration used_at{};
   Duration refused_until{};  ///< it counts as refused by the CA's limits
+  /// The start of the series of refused requests that cannot wait, if its latest refusal was one of them.
+  std::optional<Duration> urgent_since{};
   bool fetching = false;
   bool root_moved = false;       ///< renew_at regards it already
   std::vector<Waiter> askers{};  ///< wait for what is being fetched, or why it cannot be
@@ -303,9 +305,17 @@ void Leaves::note_refusal(Entry& entry) {
     refused_since_ = now;
     starved_ = false;
   }
+  const auto is_urgent = [now](const Entry& each) { return each.urgent_since && now < each.refused_until; };
+  if (entry.leaf && now + kRenewalRefusalGrace < entry.ends_at) {
+    entry.urgent_since.reset();
+  } else if (!is_urgent(entry)) {
+    const auto other =
+        std::ranges::find_if(entries_, [&](const auto& kept) { return is_urgent(*kept.second); });
+    entry.urgent_since = other != entries_.end() ? other->second->urgent_since : now;
+  }
   entry.refused_until = now + kRefusalMemory;
-  const bool can_wait = entry.leaf && now + kRenewalRefusalGrace < entry.ends_at;
-  if (now - refused_since_ >= (can_wait ? kRenewalRefusalGrace : kRefusalGrace)) starved_ = true;
+  if (now - refused_since_ >= kRenewalRefusalGrace || now - entry.urgent_since.value_or(now) >= kRefusalGrace)
+    starved_ = true;
 }
 
 bool Leaves::has_refused_entry() const {

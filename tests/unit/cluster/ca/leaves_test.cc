@@ -353,6 +353,14 @@ TEST_CASE("lasting refusals by the signing rate are a background failure", "[mes
     world.leaf("web");
     CHECK(health().ok());
   }
+  SECTION("refused renewals do not shorten a new service's time") {
+    world.simulation.run_for(66h);
+    keep_asking("first", 3min);
+    keep_asking("web", 30s);
+    CHECK(health().ok());
+    keep_asking("api", 50s);
+    CHECK_FALSE(health().ok());
+  }
   SECTION("a renewal has more time") {
     world.simulation.run_for(66h);
     keep_asking("first", 9min);
