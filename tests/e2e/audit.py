@@ -210,6 +210,9 @@ def check_secrets(leader, secret):
     for token in ROOT_TOKEN, "", "not-a-token":
         for method, verb in ("PUT", "destroy"), ("PUT", "renew"), ("PUT", "monitor"), ("GET", "info"):
             ask(method, f"session/{verb}/{secret}", token=token)
+        for path in "kv/x?acquire=", "kv/x?release=", "session/delete/":
+            ask("PUT", path + secret, token=token)
+        ask("PUT", "txn", [{"KV": {"Verb": "lock", "Key": "x", "Session": secret}}], token)
         ask("PUT", "txn", [{"Session": {"Verb": "delete", "Session": {"ID": secret}}}], token)
         ask("DELETE", f"kv/x&TOKEN%253D{secret}" if token == ROOT_TOKEN else f"kv/x&TOKEN={secret}", token=token)
     line(f"{leader}.audit", operation="session.delete", target=secret[:8] + "...", accessor=ANONYMOUS)

@@ -22,6 +22,12 @@ std::string unescaped_path(std::string_view path) {
   return append_unescaped(decoded, path, false) ? decoded : std::string(path);
 }
 
+/// Whether a session ID follows `text`, in a URL or in an error that may be inside JSON.
+bool precedes_session(std::string_view text) {
+  constexpr std::array<std::string_view, 4> kEndings{"acquire=", "release=", "session \"", "session \\\""};
+  return std::ranges::any_of(kEndings, [text](std::string_view ending) { return text.ends_with(ending); });
+}
+
 }  // namespace
 
 bool has_sensitive_tail(std::string_view pattern) {
@@ -37,7 +43,8 @@ std::string redacted(std::string_view text, std::string_view target) {
   }
   if (tail.ends_with("/clone")) tail = tail.substr(0, tail.rfind('/'));
   if (tail == "self") tail = {};
-  const bool hides_uuids = !tail.empty() || path.find("/acl/") != std::string::npos;
+  const bool hides_uuids =
+      !tail.empty() || path.starts_with("/v1/session/") || path.find("/acl/") != std::string::npos;
   std::string shown;
   if (!tail.empty() && text.starts_with(raw_path)) {
     append_path_escaped(shown, std::string(path.data(), tail.data()) + model::abbreviated(tail));
@@ -45,7 +52,8 @@ std::string redacted(std::string_view text, std::string_view target) {
   }
   constexpr std::size_t kShortestSecret = 4;  // a shorter tail would match within ordinary words
   while (!text.empty() && shown.size() < kMaxLoggedBytes) {
-    const bool may_be_secret = hides_uuids || audit::ends_with_token_parameter(shown);
+    const bool may_be_secret =
+        hides_uuids || audit::ends_with_token_parameter(shown) || precedes_session(shown);
     std::size_t hidden = may_be_secret && base::is_uuid(text.substr(0, kUuidBytes)) ? kUuidBytes : 0;
     if (hidden == 0 && tail.size() >= kShortestSecret && text.starts_with(tail)) hidden = tail.size();
     shown += hidden > 0 ? model::abbreviated(text.substr(0, hidden)) : std::string(1, text.front());
