@@ -197,6 +197,8 @@ struct Resolver::AsyncCall : std::enable_shared_from_this<AsyncCall> {
   void send(Started& started, const std::stop_token& stop, bool is_last) {
     const auto self = shared_from_this();
     Status failure = state.start(started);
+    if (owner->options.observer && stop.stop_requested())
+      failure = {Code::kCancelled, "the call was cancelled"};
     started.skipped = !failure.ok();
     try {
       if (failure.ok()) {

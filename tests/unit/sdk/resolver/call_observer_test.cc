@@ -57,6 +57,23 @@ TEST_CASE("a call that is stopped while its observer runs sends nothing", "[obse
   CHECK(calls.result.code() == Code::kCancelled);
 }
 
+TEST_CASE("a hedge is not sent if the call succeeds while its observer runs", "[observer]") {
+  Calls calls(3);
+  Async<int>::Callback answer;
+  int sent = 0;
+  const auto send = [&](const Instance&) {
+    return ++sent > 1 ? Async<int>(2) : Async<int>::pending([&](auto done) { answer = std::move(done); });
+  };
+  auto result = calls.resolver.call_hedged(send, 1ms).future();
+  calls.recorder->hook = [&] {
+    if (answer) std::exchange(answer, nullptr)(1);
+  };
+  calls.timers->run();
+  CHECK(*result.get() == 1);
+  CHECK(sent == 1);
+  CHECK(calls.recorder->attempts.size() == 2);
+}
+
 TEST_CASE("dropped leases and the losers of a hedge end too", "[observer]") {
   Calls calls(3);
   calls.resolver.pick();
