@@ -55,8 +55,26 @@ void CallState::assign(OpenAttempt& open, Picked picked) {
                   .number = static_cast<unsigned>(history_.count),
                   .idempotent = plan_.idempotent(),
                   .context = routing_.context};
-  plan_.limit(open.attempt, picked.has_alternative, picked.began);
   open.picked = std::move(picked);
+  limit(open);
+}
+
+void CallState::limit(OpenAttempt& open) const {
+  const bool all_are_slow = open.picked.began < resolver_.slow_connects_until.load();
+  plan_.limit(open.attempt, open.picked.has_alternative && !all_are_slow, open.picked.began);
+}
+
+/// If every instance needs over half of a call's time to connect, the default connect timeout fails all
+/// calls. So such a call suspends it, and a call that times out in another way restores it.
+void CallState::note_timeout(const CallAttempt& failed, Duration now) {
+  constexpr Duration kSuspension = std::chrono::minutes(1);
+  const bool unsent = failed.outcome == AttemptOutcome::kNotExecuted;
+  if (plan_.expired(now)) {
+    resolver_.slow_connects_until = unsent && cut_short_ ? now + kSuspension : Duration::min();
+  } else if (unsent && failed.connect_timeout > Duration::zero() &&
+             failed.latency >= failed.connect_timeout) {
+    cut_short_ = true;
+  }
 }
 
 void CallState::observe_start(OpenAttempt& open) const noexcept {
@@ -72,7 +90,7 @@ Status CallState::start(OpenAttempt& open) const noexcept {
   if (!resolver_.options.observer) return {};
   if (stopped()) return {Code::kCancelled, "the call was cancelled"};
   open.picked.began = std::max(open.picked.began, resolver_.now());
-  plan_.limit(open.attempt, open.picked.has_alternative, open.picked.began);
+  limit(open);
   if (!plan_.expired(open.picked.began)) return {};
   return {Code::kDeadlineExceeded, "the deadline passed while the observer ran"};
 }
@@ -126,6 +144,7 @@ void CallState::observe_end(const OpenAttempt& open) const noexcept {
 std::optional<Duration> CallState::retry(const CallAttempt& ended) {
   if (!is_failure(ended.outcome)) return std::nullopt;
   const Duration now = resolver_.now();
+  note_timeout(ended, now);
   if (!plan_.note_end(ended, now) || stopped() || !plan_.allows_attempt(history_.count, now))
     return std::nullopt;
   if (plan_.needs_untried(now) && !untried_) {

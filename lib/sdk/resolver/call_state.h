@@ -59,6 +59,8 @@ class CallState {
 
  private:
   void assign(OpenAttempt& open, Picked picked);
+  void limit(OpenAttempt& open) const;
+  void note_timeout(const CallAttempt& failed, Duration now);
   void release_untried() noexcept;
   void report(const OpenAttempt& open, const CallOutcome& outcome) const noexcept;
   bool stopped() const { return routing_.stop.stop_requested() || operation_stop_.stop_requested(); }
@@ -72,6 +74,7 @@ class CallState {
   base::Draw jitter_;
   AttemptHistory history_;
   std::optional<Picked> untried_;  ///< from retry() for next(); a second pick would skip its instance
+  bool cut_short_ = false;         ///< an attempt has reached its connect timeout
 };
 
 }  // namespace discovery::resolver

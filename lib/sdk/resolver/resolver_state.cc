@@ -155,7 +155,11 @@ resolver::InstanceRecord& ResolverState::record_of(Tier& tier, const Pick& pick,
 
 bool ResolverState::is_usable(const Picked& picked) const noexcept try {
   const std::shared_ptr<const Instances> view = sources[picked.tier]().value;
-  if (!view || std::ranges::find(*view, picked.instance) == view->end()) return false;
+  if (!view) return false;
+  // A source may build its instances anew for each view.
+  const auto is_equal = [&](const auto& instance) { return instance && *instance == *picked.instance; };
+  if (std::ranges::find(*view, picked.instance) == view->end() && std::ranges::none_of(*view, is_equal))
+    return false;
   const std::lock_guard lock(mutex_);
   return !picked.record->ejected;
 } catch (...) {  // The next pick reports a source that throws.

@@ -117,6 +117,8 @@ class ResolverState {
   const std::shared_ptr<Clock> clock;
   /// Made in advance, because Lease::done() must not allocate.
   const Status lease_failure{Code::kUnavailable, "the caller reported a failure"};
+  /// The default connect timeout does not apply before this time.
+  std::atomic<Duration> slow_connects_until = Duration::min();
 
  private:
   /// What was learned about the instances of a source.

@@ -61,8 +61,9 @@ inline Function failing(Code code, Duration retry_after = {}) {
 struct Calls {
   explicit Calls(std::size_t instances, ResolverOptions options = {}, BalancerPtr policy = round_robin())
       : view(fleet::view(instances)),
-        resolver([this] { return View<Instances>{.value = view}; }, std::move(policy),
-                 complete(std::move(options))) {}
+        resolver(
+            [this] { return View<Instances>{.value = copies_instances ? fleet::view(view->size()) : view}; },
+            std::move(policy), complete(std::move(options))) {}
 
   ResolverOptions complete(ResolverOptions options) const {
     options.min_retries_per_second = 1000;
@@ -102,6 +103,7 @@ struct Calls {
   const std::shared_ptr<Timers> timers = std::make_shared<Timers>();
   const std::shared_ptr<Recorder> recorder = std::make_shared<Recorder>();
   fleet::ViewPtr view;
+  bool copies_instances = false;  ///< the source builds a new view each time
   Resolver resolver;
   Status result;
 };

@@ -42,6 +42,32 @@ TEST_CASE("by default, connecting is cut short only if the call can go elsewhere
   CHECK(limit(1, 1s) == 0s);
 }
 
+TEST_CASE("the default connect timeout yields while all instances connect slowly", "[retry]") {
+  const Driver driver = GENERATE(Driver::kBlocking, Driver::kAsync, Driver::kLease);
+  Calls calls(GENERATE(2U, 9U), {.timeout = 200ms});
+  const auto succeeds = [&](Duration first, Duration others) {
+    const Function connect = [&](CallAttempt& attempt) {
+      const Duration needed = attempt.number == 1 ? first : others;
+      const Duration limit = attempt.connect_timeout > 0s ? attempt.connect_timeout : attempt.timeout;
+      calls.timers->now += std::min(needed, limit);
+      if (needed < limit) return Status();
+      attempt.outcome = AttemptOutcome::kNotExecuted;
+      return Status(Code::kUnavailable, "cannot connect");
+    };
+    return calls.call(driver, connect).back().status.ok();
+  };
+  for (const bool meets_dead_host : {true, false}) {
+    succeeds(120ms, 120ms);
+    for (int i = 0; i < 3; ++i) CHECK(succeeds(120ms, 120ms));
+    if (meets_dead_host) {
+      succeeds(1h, 1ms);
+    } else {
+      calls.timers->now += 1min;
+    }
+    for (int i = 0; i < 3; ++i) CHECK(succeeds(1h, 1ms));
+  }
+}
+
 TEST_CASE("a call without time makes no attempt", "[retry]") {
   const Driver driver = GENERATE(Driver::kBlocking, Driver::kAsync, Driver::kHedged, Driver::kLease);
   using Time = std::chrono::system_clock::time_point;
@@ -113,6 +139,7 @@ TEST_CASE("retry_after makes round robin skip no instance", "[retry]") {
   const Driver driver = GENERATE(Driver::kBlocking, Driver::kAsync, Driver::kHedged, Driver::kLease);
   const Duration backoff = GENERATE(0us, 10us);
   Calls calls(3, {.retry = {.backoff = backoff}});
+  calls.copies_instances = GENERATE(false, true);
   std::map<std::string, int> received;
   for (int i = 0; i < 20; ++i) {
     calls.call(driver, [&](CallAttempt& attempt) {
