@@ -62,7 +62,7 @@ struct CallAttempt {
 struct RetryPolicy {
   std::optional<unsigned> attempts{};  ///< 1 to 16; default: ResolverOptions::attempts
   /// 0: no separate limit. Default: half of the attempt's time, but at most 1 s, as long as the call has
-  /// another attempt and another instance.
+  /// another attempt and another instance. A call that it fails suspends this default for a minute.
   std::optional<Duration> connect_timeout{};
   /// Limits each attempt, within the call's time. An idempotent call then retries timeouts. Default: 0, none.
   std::optional<Duration> attempt_timeout{};
