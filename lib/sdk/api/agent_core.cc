@@ -87,6 +87,8 @@ void AgentCore::attach(Parts parts, bool has_own_thread) {
   parts_ = parts;
   in_process_ = parts.in_process;
   if (!parts.ends_with_process) budget_.emplace();
+  if (budget_ && in_process_)
+    gate_ = std::make_unique<CallGate>([this](UniqueFunction<void()> task) { (void)post(std::move(task)); });
   direct_ = dynamic_cast<DirectBackend*>(parts.stack);
   delayed_.emplace(*parts.env);
   is_attached_ = true;
@@ -131,6 +133,7 @@ void AgentCore::run_queued() {
 
 void AgentCore::detach() {
   const bool loop_has_failed = has_own_thread_ && !on_loop();
+  if (gate_) gate_->open();
   run_queued();
   owners_.stop();
   function_checks_.reset();

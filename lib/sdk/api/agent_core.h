@@ -29,6 +29,7 @@
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/loop_tasks.h"
 #include "lib/sdk/api/call_budget.h"
+#include "lib/sdk/api/call_gate.h"
 #include "lib/sdk/api/function_checks.h"
 #include "lib/sdk/api/host_callback.h"
 #include "lib/sdk/api/service_owners.h"
@@ -106,11 +107,13 @@ class Completion {
     state->finish(std::move(result));
   }
 
-  /// Holds `bytes` of `budget` until the call ends. False if there is no room.
-  bool charge(CallBudget& budget, std::size_t bytes) {
+  /// Holds `bytes` of `budget` until the call ends, and makes it pass `gate` unless that is null. False if
+  /// there is no room.
+  bool charge(CallBudget& budget, std::size_t bytes, CallGate* gate) {
     if (!budget.acquire(bytes)) return false;
     state_->budget = &budget;
     state_->charged = bytes;
+    state_->gate = gate;
     return true;
   }
 
@@ -134,7 +137,17 @@ class Completion {
     if (call.stop.stop_possible()) state->forward.emplace(call.stop, Forward{state->source});
     const bool timed = call.timeout > Duration::zero();
     if (timed && !state->write) start_timer(state, env, call.timeout);
-    work(std::move(completion));
+    if (state->gate == nullptr || state->gate->try_enter()) {
+      work(std::move(completion));
+    } else {
+      if (!timed) start_timer(state, env, CallGate::kMaxWait);
+      state->place =
+          state->gate->wait([timed, waiting = std::move(completion), work = std::move(work)]() mutable {
+            waiting.state_->place.reset();
+            if (!timed) waiting.state_->timer.reset();
+            work(std::move(waiting));
+          });
+    }
     // The backend's timer for the same timeout fires first, because only it knows whether a write was sent.
     constexpr Duration kMargin = std::chrono::milliseconds(1);
     if (timed && state->write && state->done)
@@ -161,8 +174,8 @@ class Completion {
     timed->timer = env.make_timer();
     timed->timer->start(timeout, [weak = std::weak_ptr(timed)] {
       if (const auto state = weak.lock())
-        state->give_up(
-            Status(state->write ? Code::kUnknownOutcome : Code::kDeadlineExceeded, "deadline exceeded"));
+        state->give_up(Status(state->may_take_effect() ? Code::kUnknownOutcome : Code::kDeadlineExceeded,
+                              "deadline exceeded"));
     });
   }
 
@@ -185,6 +198,7 @@ class Completion {
       done = nullptr;
       if (counted) count_writes(*core, -1);
       if (budget != nullptr) budget->release(charged);
+      if (gate != nullptr && begun) place ? gate->cancel(*place) : gate->leave();
       timer.reset();
       forward.reset();
       stop.reset();
@@ -203,8 +217,9 @@ class Completion {
       post_callback(*host, [held] { held->callback(std::move(held->result)); });
     }
 
+    bool may_take_effect() const { return write && !place; }
     Status stopped() const {
-      return {write ? Code::kUnknownOutcome : Code::kCancelled, "the call was cancelled"};
+      return {may_take_effect() ? Code::kUnknownOutcome : Code::kCancelled, "the call was cancelled"};
     }
 
     void give_up(Status status) {
@@ -219,7 +234,9 @@ class Completion {
     Callback done;
     UniqueFunction<void()> given_up;
     std::unique_ptr<env::Timer> timer;
-    CallBudget* budget = nullptr;  // of `core`
+    CallBudget* budget = nullptr;          // of `core`
+    CallGate* gate = nullptr;              // likewise
+    std::optional<CallGate::Place> place;  // while it waits there
     std::size_t charged = 0;
     bool begun = false, write = false, counted = false;
     std::stop_source source{std::nostopstate};
@@ -323,7 +340,8 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
       if (call.stop.stop_requested() || stop.stop_requested())
         return done(Status(Code::kCancelled, "the call was cancelled"));
       Completion<T> completion(core->host_, core, std::move(done));
-      if (cost > 0 && core->budget_ && !completion.charge(*core->budget_, cost) && !core->forked())
+      if (cost > 0 && core->budget_ && !completion.charge(*core->budget_, cost, core->gate_.get()) &&
+          !core->forked())
         return (void)core->post(
             [refused = std::move(completion)]() mutable { refused(CallBudget::refusal()); });
       core->begin<T>(call, kind, std::move(stop), std::move(work), std::move(completion));
@@ -352,7 +370,9 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
     (void)post([core = this, self = shared_from_this(), call, kind, stop = std::move(stop),
                 work = std::move(work), completion = std::move(completion)]() mutable {
       Completion<T>::run(std::move(completion), *core->parts_.env, call, kind, std::move(stop),
-                         [&](Completion<T> done) { work(core->parts_, std::move(done)); });
+                         [core, work = std::move(work)](Completion<T> done) mutable {
+                           work(core->parts_, std::move(done));
+                         });
     });
   }
 
@@ -363,6 +383,7 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   const base::ForkMark process_;
   mutable std::atomic<int> writes_ = 0;
   std::optional<CallBudget> budget_;  // none if the state is only in this process's memory
+  std::unique_ptr<CallGate> gate_;    // null in remote mode too, which has its own queues
   const std::shared_ptr<Executor> host_;
   std::shared_ptr<Executor> executor_;
   std::shared_ptr<Observer> observer_;

@@ -36,6 +36,8 @@ Async<T> call_http_api(api::AgentCore& core, ApiRequest request, const Call& cal
     request.path += base::percent_encode(call.datacenter);
   }
   const api::CallKind kind = request.method == "GET" ? api::CallKind::kRead : api::CallKind::kWrite;
+  // Those without a body include renewals and blocking queries.
+  const std::size_t cost = request.body.empty() ? 0 : api::CallBudget::kOverhead + request.body.size();
   auto send = [request = std::move(request), call, convert](const node::Parts& parts,
                                                             api::Completion<T> done) mutable {
     std::stop_source given_up;
@@ -47,7 +49,7 @@ Async<T> call_http_api(api::AgentCore& core, ApiRequest request, const Call& cal
           response.ok() ? done(convert(*response)) : done(response.status());
         });
   };
-  return core.ask<T>(call, kind, std::move(send));
+  return core.ask<T>(call, kind, std::move(send), cost);
 }
 
 Result<ApiResponse> to_api_response(http1::ClientResponse& response) {

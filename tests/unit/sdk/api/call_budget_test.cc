@@ -28,5 +28,23 @@ TEST_CASE("unfinished calls have a memory limit, which spares sessions", "[call]
   CHECK(code_of(fleet, host->kv().put("k", "v")) == "ok");
 }
 
+TEST_CASE("calls beyond the limit in flight wait, and can end unsent", "[call][budget]") {
+  std::size_t succeeded = 0;
+  node::Fleet fleet(1);
+  const auto host = host_in(fleet, "client");
+  fleet.world.run_for(20s);
+  fleet.world.set_link({.min_delay = 20ms, .max_delay = 20ms, .window_bytes = 1U << 20});
+  constexpr std::size_t kCalls = 6 * CallGate::kMaxInFlight;
+  for (std::size_t i = 0; i < kCalls; ++i)
+    host->kv().put("k", "v").then([&](const Result<Index>& result) { succeeded += result.ok() ? 1 : 0; });
+  const Result<Index> late = result_of(fleet, host->kv().put(Put{.key = "late"}, {.timeout = 1ms}));
+  CHECK(late.status().code() == Code::kDeadlineExceeded);
+  CHECK(code_of(fleet, host->open_session()) == "ok");
+  CHECK(succeeded < kCalls);
+  CHECK_FALSE(value_of(fleet, host->kv().get("late")).value->has_value());
+  fleet.world.run_for(1s);
+  CHECK(succeeded == kCalls);
+}
+
 }  // namespace
 }  // namespace discovery::api
