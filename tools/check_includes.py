@@ -36,7 +36,7 @@ RESTRICTED = {"http": {"public", "base", "deflate", "env", "http1", "codec", "me
               "dns": {"public", "base", "env", "http1", "codec", "metrics", "model", "dns"},
               "c_api": {"public", "base", "c_api"},
               # It speaks to another agent, and so has nothing to do with the state of this one.
-              "remote": {"public", "base", "env", "tls", "http1", "codec", "model", "dial", "remote"}}
+              "remote": {"public", "base", "env", "tls", "http1", "http2", "codec", "model", "dial", "remote"}}
 # Pure code: whole rooms, and single files of others (beginnings of paths).
 PURE_ROOMS = {"balance", "codec", "hcl", "filter", "model", "state", "envoy", "diagnosis"}
 PURE_FILES = ("lib/net/http1/parser", "lib/frontend/dns/message", "lib/frontend/dns/wire", "lib/frontend/dns/answer", "lib/frontend/dns/encoded_answer", "lib/agent/health/grpc_health",

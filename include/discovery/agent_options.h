@@ -96,6 +96,10 @@ struct AgentOptions {
   /// Receives changes of the connection, watches, renewals and terms (docs/developers/observing.md), in order
   /// and on a thread of its own. If more than 4,096 are waiting, the oldest are dropped.
   std::shared_ptr<Observer> observer{};
+
+  /// Remote only: the most small reads and writes in flight, for an agent or proxy with few connections to
+  /// spare. 0: up to 250 on one HTTP/2 connection, or else 64 with a connection each.
+  std::size_t max_concurrent_calls = 0;
 };
 
 /// Returns `options` with the values of CONSUL_HTTP_ADDR, CONSUL_HTTP_SSL, CONSUL_HTTP_SSL_VERIFY,

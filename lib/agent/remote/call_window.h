@@ -15,7 +15,7 @@ class CallWindow {
   /// What the responses to all calls in flight should take together.
   static constexpr std::size_t kResponseBytes = std::size_t{8} << 20;
   /// How long a refusal keeps the window small.
-  static constexpr Duration kRefusalPeriod = std::chrono::seconds(10);
+  static constexpr Duration kRefusalPeriod = std::chrono::minutes(1);
 
   std::size_t size(Duration now) const {
     const std::size_t by_bytes = kResponseBytes / (recent_bytes_ / kSamples + 1);

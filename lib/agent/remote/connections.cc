@@ -16,6 +16,10 @@ constexpr int kTurnPatience = 2;
 /// For Traffic::kProgram without HTTP/2. By default, an agent allows 200 for all programs of a host.
 constexpr std::size_t kMaxProgramConnections = 64;
 constexpr Duration kSurplusIdleTimeout = std::chrono::seconds(1);
+constexpr Duration kLimitTestInterval = std::chrono::milliseconds(100);
+/// How a request waits for busy programs to return connections.
+constexpr Duration kRefusalPause = std::chrono::milliseconds(50);
+constexpr int kMaxRefusals = 20;
 
 }  // namespace
 
@@ -45,7 +49,11 @@ class Connections::Sending final : public Ticket {
 
   void begin() {
     Lane& lane = pool_.lane(request_);
-    if (list_ != nullptr) list_->erase(place_);
+    if (list_ != nullptr) {
+      std::exchange(list_, nullptr)->erase(place_);
+      // Its timer ends it. Sending it now would only make its outcome unknown.
+      if (lane.stalled && !request_.waits && left() < request_.timeout / 4) return;
+    }
     list_ = &lane.active;
     place_ = list_->insert(list_->end(), this);
     extra_ = lane.active.size() > lane.limit;
@@ -53,7 +61,7 @@ class Connections::Sending final : public Ticket {
     if (deadline_ == Duration::zero()) start_timer();
     if (request_.binds_session) return pool_.env_.post(lifetime_.guard([this] { ask_on_bound(); }));
     if (&lane == &pool_.program() && pool_.multiplexer_.capacity(began_) > 0) return ask_on_stream();
-    if (auto kept = pool_.take_idle(is_urgent())) {
+    if (auto kept = extra_ && pool_.tests_limit(began_) ? nullptr : pool_.take_idle(is_urgent())) {
       connection_ = std::move(kept);
       url_ = pool_.current_;
       reused_ = true;
@@ -235,23 +243,25 @@ class Connections::Sending final : public Ticket {
 
   void accept(http1::ClientResponse&& response) {
     const Lane& program = pool_.program();
-    if (lacks_room(response) &&
-        (extra_ || program.active.size() > program.limit || pool_.idle_.size() > program.limit)) {
+    if (lacks_room(response)) {
       if (response.status == 429) sent_ = sent_before_;
-      return give_way();
+      if (list_ == &program.active && (extra_ || program.active.size() > program.limit)) return give_way();
+      if (request_.traffic != Traffic::kProbe && refusals_++ < kMaxRefusals && left() > 2 * kRefusalPause) {
+        pool_.note_refusal();
+        pause_ = pool_.env_.make_timer();
+        return pause_->start(kRefusalPause, [this] { requeue(); });
+      }
     }
+    if (extra_ && !stream_ && (response.status == 429 || response.status == 503))
+      pool_.note_refusal();  // by a proxy
     if (list_ == &program.active) pool_.window_.note_response(response.body.size());
     end({std::move(response), true});
   }
 
   /// The program's extra calls may have caused a failure: allows fewer of them, and tries again.
   void give_way() {
-    constexpr Duration kPause = std::chrono::milliseconds(20);  // for calls to end and connections to close
-    pool_.window_.note_refusal(pool_.program().active.size(), now());
-    pool_.trim_idle(Duration::zero());
-    if (list_ == &pool_.program().active) return requeue();
-    pause_ = pool_.env_.make_timer();
-    pause_->start(kPause, [this] { requeue(); });
+    pool_.note_refusal();
+    requeue();
   }
 
   /// Starts again from the front of the queue, with the same deadline.
@@ -272,6 +282,11 @@ class Connections::Sending final : public Ticket {
   void fail(const Status& why) { end({why, sent_}); }
 
   void end(Ending ending) {
+    if (Lane& lane = pool_.lane(request_); list_ == &lane.active) {
+      lane.stalled = ending.response.status().code() == Code::kDeadlineExceeded;
+      if (lane.stalled && extra_ && !stream_ && !reused_)
+        pool_.note_refusal();  // a proxy has not accepted it
+    }
     timer_->cancel();
     Done done = std::move(done_);
     leave();
@@ -301,6 +316,7 @@ class Connections::Sending final : public Ticket {
   Duration deadline_{};
   std::size_t url_ = 0;
   std::size_t tried_ = 0;
+  int refusals_ = 0;
   Status failure_;
   bool extra_ = false;  // it began beyond Lane::limit
   bool reused_ = false;
@@ -323,6 +339,7 @@ Connections::Connections(env::Env& env, const Options& options, std::vector<Serv
       waiting_{.limit = options.limits.max_waiting},
       turns_(env.make_timer()) {
   for (Lane& each : by_traffic_) each.limit = options.limits.max_connections;
+  program().limit = std::min(program().limit, options.limits.max_calls);
   lane({.traffic = Traffic::kLongPoll}).limit = options.limits.max_waiting;
 }
 
@@ -360,12 +377,23 @@ void Connections::log_crowding() {
 
 bool Connections::has_room(const Lane& lane) {
   if (lane.active.size() < lane.limit) return true;
-  if (&lane != &program()) return false;
+  if (&lane != &program() || lane.active.size() >= options_.limits.max_calls) return false;
   const Duration now = env_.clock().monotonic();
   std::size_t capacity = multiplexer_.capacity(now);
   if (capacity == 0) multiplexer_.connect(urls_[current_]);
   if (multiplexer_.unsupported()) capacity = kMaxProgramConnections;
   return lane.active.size() < std::min(capacity, window_.size(now));
+}
+
+bool Connections::tests_limit(Duration now) {
+  if (now < next_limit_test_) return false;
+  next_limit_test_ = now + kLimitTestInterval;
+  return true;
+}
+
+void Connections::note_refusal() {
+  window_.note_refusal(program().active.size(), env_.clock().monotonic());
+  trim_idle(Duration::zero());
 }
 
 void Connections::begin_next(Lane& lane) {

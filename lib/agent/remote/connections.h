@@ -118,6 +118,7 @@ class Connections {
     std::size_t limit = 0;
     std::list<Sending*> active{};  ///< in the order of their beginning
     std::list<Sending*> queue{};
+    bool stalled = false;  ///< the last request that ended has timed out
   };
   struct Idle {
     std::unique_ptr<http1::ClientConnection> connection;
@@ -140,6 +141,10 @@ class Connections {
   }
   Lane& program() noexcept { return by_traffic_[static_cast<std::size_t>(Traffic::kProgram)]; }
   bool has_room(const Lane& lane);
+  /// Whether an extra call should open a new connection. Only a refused one shows that other programs on the
+  /// host are running out of connections.
+  bool tests_limit(Duration now);
+  void note_refusal();
   /// Leaves the connections to the agent in use, except those with a request.
   void disconnect();
   void log_crowding();
@@ -157,6 +162,7 @@ class Connections {
   Connector connector_;
   Multiplexer multiplexer_;
   CallWindow window_;
+  Duration next_limit_test_{};
   http1::BufferPool buffers_;
   std::size_t current_ = 0;  // the URL that was reached last
   std::array<Lane, static_cast<std::size_t>(Traffic::kProbe) + 1> by_traffic_;

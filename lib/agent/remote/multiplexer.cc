@@ -16,7 +16,8 @@ namespace {
 constexpr std::size_t kMaxSharedRequestBytes = 16U << 10;
 /// How much of a large response can be ahead of a small one.
 constexpr std::int32_t kSharedWindowBytes = 1 << 20;
-constexpr std::size_t kMaxSharedStreams = 512;
+/// A NAT or firewall may have forgotten a connection that was idle for longer.
+constexpr Duration kMaxSharedIdle = std::chrono::seconds(30);
 /// A connection that has answered no request for this long may be dead, and gets no more.
 constexpr Duration kMaxSharedSilence = std::chrono::seconds(1);
 constexpr Duration kReconnectPause = std::chrono::milliseconds(100);
@@ -57,6 +58,7 @@ http1::ClientResponse to_http1(http2::Response response) {
 struct Multiplexer::Connection {
   std::unique_ptr<http2::ClientConnection> http2;
   std::optional<Duration> unanswered_since;
+  Duration used_at{};
   bool failed = false;  // a stream has, which may happen to the next one too
 };
 
@@ -93,9 +95,10 @@ void Multiplexer::connect(const ServerUrl& url) {
 void Multiplexer::on_connected(Result<std::unique_ptr<env::Stream>> stream) {
   if (!stream.ok()) return end_attempt(kReconnectPause);
   if (url_->tls && tls::negotiated_protocol(**stream) != http2::kProtocol) return on_rejected();
-  auto opened = http2::ClientConnection::open(
-      env_, *std::move(stream),
-      {.max_body_bytes = limits_.max_answer_bytes, .window_bytes = kSharedWindowBytes});
+  auto opened = http2::ClientConnection::open(env_, *std::move(stream),
+                                              {.max_body_bytes = limits_.max_answer_bytes,
+                                               .window_bytes = kSharedWindowBytes,
+                                               .max_large_responses = limits_.max_connections});
   if (!opened.ok()) return end_attempt(kReconnectPause);
   candidate_ = std::make_shared<Connection>();
   candidate_->http2 = *std::move(opened);
@@ -103,6 +106,7 @@ void Multiplexer::on_connected(Result<std::unique_ptr<env::Stream>> stream) {
   candidate_->http2->ping([this](const Status& status) {
     if (!status.ok()) return on_rejected();
     connection_ = candidate_;
+    connection_->used_at = env_.clock().monotonic();
     rejections_ = 0;
     end_attempt(kReconnectPause);
   });
@@ -131,14 +135,16 @@ void Multiplexer::reset() {
 
 std::size_t Multiplexer::capacity(Duration now) {
   if (connection_ && (connection_->failed || !connection_->http2->accepts_requests() ||
-                      now - connection_->unanswered_since.value_or(now) > kMaxSharedSilence))
+                      now - connection_->unanswered_since.value_or(now) > kMaxSharedSilence ||
+                      now - connection_->used_at > kMaxSharedIdle))
     connection_.reset();
-  return connection_ ? std::min(connection_->http2->stream_limit(), kMaxSharedStreams) : 0;
+  return connection_ ? connection_->http2->stream_limit() : 0;
 }
 
 void Multiplexer::send(Stream& stream, const http1::ClientRequest& request, std::function<void()> on_sent,
                        http1::ClientConnection::Done done) {
-  if (!connection_->unanswered_since) connection_->unanswered_since = env_.clock().monotonic();
+  if (!connection_->unanswered_since)
+    connection_->unanswered_since = connection_->used_at = env_.clock().monotonic();
   http2::Request converted = to_http2(request, *url_);
   converted.on_sent = std::move(on_sent);
   auto on_response = [&connection = *connection_,

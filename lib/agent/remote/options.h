@@ -17,6 +17,7 @@ namespace discovery::remote {
 /// What bounds the traffic with a remote agent; a call over a limit gets kResourceExhausted.
 struct Limits {
   std::size_t max_connections = 8;  ///< for each kind of Traffic
+  std::size_t max_calls = 512;      ///< of Traffic::kProgram in flight, if the agent can take so many
   /// Blocking queries that wait at a time, each on a connection of its own. If there are more, they take
   /// turns of kTurn, the longest waiting first.
   std::size_t max_waiting = 64;

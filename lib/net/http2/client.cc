@@ -83,9 +83,13 @@ struct ClientConnection::Callbacks {
           });
       return 0;
     }
-    nghttp2_session_consume_stream(session, stream, size);
     const Limits& limits = connection(user).limits_;
     std::string& body = exchange->response.body;
+    if (limits.max_large_responses == 0 || connection(user).large_.contains(stream)) {
+      nghttp2_session_consume_stream(session, stream, size);
+    } else if (body.size() + size > NGHTTP2_INITIAL_WINDOW_SIZE / 2) {
+      connection(user).stalled_.insert(stream);
+    }
     if (body.size() + size > limits.max_body_bytes && !limits.best_effort_body) {
       exchange->failure = Status(Code::kResourceExhausted, "the response is too long");
       nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, stream, NGHTTP2_CANCEL);
@@ -192,9 +196,11 @@ Status ClientConnection::begin() {
   nghttp2_session_callbacks_del(callbacks);
   if (made != 0) return no_memory;
   session_.reset(session);
+  const std::int32_t window =
+      limits_.max_large_responses > 0 ? NGHTTP2_INITIAL_WINDOW_SIZE : limits_.window_bytes;
   const std::array<nghttp2_settings_entry, 2> settings = {
       {{NGHTTP2_SETTINGS_ENABLE_PUSH, 0},
-       {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, static_cast<std::uint32_t>(limits_.window_bytes)}}};
+       {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, static_cast<std::uint32_t>(window)}}};
   if (nghttp2_submit_settings(session, NGHTTP2_FLAG_NONE, settings.data(), settings.size()) != 0 ||
       nghttp2_session_set_local_window_size(session, NGHTTP2_FLAG_NONE, 0, limits_.window_bytes) != 0)
     return no_memory;
@@ -329,6 +335,17 @@ void ClientConnection::on_read(const Result<std::size_t>& size) {
   tell();  // may destroy this
 }
 
+void ClientConnection::admit_large_responses() {
+  const auto has_ended = [this](std::int32_t stream) { return !exchanges_.contains(stream); };
+  std::erase_if(large_, has_ended);
+  std::erase_if(stalled_, has_ended);
+  while (!stalled_.empty() && large_.size() < limits_.max_large_responses) {
+    const std::int32_t stream = *large_.insert(stalled_.extract(stalled_.begin())).position;
+    nghttp2_session_set_local_window_size(session_.get(), NGHTTP2_FLAG_NONE, stream, limits_.window_bytes);
+    nghttp2_session_consume_stream(session_.get(), stream, exchanges_.at(stream).response.body.size());
+  }
+}
+
 void ClientConnection::send_soon() {
   if (std::exchange(send_posted_, true)) return;
   env_.post(lifetime_.guard([this] {
@@ -340,6 +357,7 @@ void ClientConnection::send_soon() {
 
 void ClientConnection::send() {
   if (writing_ || !failure_.ok()) return;
+  admit_large_responses();
   out_.clear();
   while (out_.size() < kWriteBytes) {
     const std::uint8_t* bytes = nullptr;
@@ -402,7 +420,7 @@ void ClientConnection::tell_soon() {
 void ClientConnection::tell() {
   if (yielding_) return;
   const auto alive = lifetime_.token();
-  if (decided_.size() > 1) tell_soon();  // a callback that calls exit() does not return
+  if (decided_.size() > 1) tell_soon();  // a callback that ends the program does not return
   const std::size_t batch = std::max(kMinCallbackBatch, (exchanges_.size() + decided_.size()) / 2);
   for (std::size_t due = std::min(decided_.size(), batch); due > 0 && !decided_.empty(); --due) {
     UniqueFunction<void()> decided = std::move(decided_.front());

@@ -9,6 +9,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -54,6 +55,9 @@ struct Limits {
   std::int32_t window_bytes = NGHTTP2_INITIAL_WINDOW_SIZE;  ///< of each stream, and of the connection
   Duration keepalive_interval{};  ///< silence during a request after which the server is pinged; 0: never
   Duration keepalive_timeout{};   ///< further silence after which the connection fails
+  /// How many responses may exceed 64 KiB at a time; the others stall there. 0: any number. Not for
+  /// connections with streamed requests.
+  std::size_t max_large_responses = 0;
 };
 
 /// Receives the events of a request whose bodies are streamed.
@@ -131,6 +135,8 @@ class ClientConnection {
   void send();
   void send_soon();
   void check_liveness();
+  /// Opens the windows of stalled responses, as far as Limits::max_large_responses allows.
+  void admit_large_responses();
   /// Queues the callback of an exchange that has ended.
   void conclude(Exchange& exchange);
   /// Has what is decided told from the loop.
@@ -143,6 +149,7 @@ class ClientConnection {
   Session session_;
   std::map<std::int32_t, Exchange> exchanges_;  // by the stream's number
   std::map<std::uint64_t, Ponged> pings_;       // by what they carry
+  std::set<std::int32_t> large_, stalled_;      // streams; may include some that have ended
   std::uint64_t last_ping_ = 0;
   std::deque<UniqueFunction<void()>> decided_;  // callbacks that are due
   Status failure_;                              // why the connection is over

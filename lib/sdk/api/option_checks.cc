@@ -39,6 +39,7 @@ Status check_options_fit_mode(const AgentOptions& options, LogSink& log) {
       {"enable_script_checks", options.enable_script_checks, !is_remote},
       {"remote_urls", options.remote_urls != defaults.remote_urls, is_remote},
       {"max_blocking_queries", options.max_blocking_queries != defaults.max_blocking_queries, is_remote},
+      {"max_concurrent_calls", options.max_concurrent_calls != defaults.max_concurrent_calls, is_remote},
       {"token", !options.token.empty(), uses_token},
       {"token_file", !options.token_file.empty(), uses_token},
       {"tls", names_certificates(options.tls), is_remote || joins},

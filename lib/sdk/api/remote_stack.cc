@@ -39,6 +39,7 @@ Result<remote::Options> to_remote(const AgentOptions& options) {
   if (!tls.ok()) return bad_option("tls", tls.status().message());
   if (options.max_blocking_queries == 0) return bad_option("max_blocking_queries", "must be at least 1");
   remote.limits.max_waiting = options.max_blocking_queries;
+  if (options.max_concurrent_calls > 0) remote.limits.max_calls = options.max_concurrent_calls;
   remote.token = *token;
   remote.observer = options.observer;
   remote.cache_dir = options.data_dir;

@@ -92,6 +92,7 @@ bool read_agent_option(const Option& option, AgentOptions& agent) {
          option.read_number("bootstrap_expect", agent.bootstrap_expect) ||
          option.read("config_file", agent.config_files) || option.read("config", agent.config) ||
          option.read_number("max_blocking_queries", agent.max_blocking_queries) ||
+         option.read_number("max_concurrent_calls", agent.max_concurrent_calls) ||
          read_tls_option(option, agent.tls);
 }
 

@@ -73,7 +73,7 @@ struct ConcurrentWorld : http1::ServerWorld {
     return std::ranges::count(handler.requests, call.target, &http1::SeenRequest::target);
   }
 
-  const Options options;
+  Options options;
   Connections pool{clients, options, {*parse_server_url("http://" + machine.address() + ":80")}, nullptr};
   std::deque<Sent> calls;
   std::multimap<std::string, http1::Responder> held;
@@ -229,7 +229,7 @@ TEST_CASE("without HTTP/2 a busy program gets more connections, and returns them
   world.release();
   world.release();
   CHECK(world.all_succeeded());
-  CHECK(world.ports.size() == 64);
+  CHECK(world.ports.size() <= 65);  // one more tests the agent's limit
   world.run(3s);
   CHECK(world.server->counters().open == 8);
 }
@@ -242,6 +242,49 @@ TEST_CASE("the agent's connection limit fails no call of a busy program", "[remo
   world.run(5s);
   CHECK(world.all_succeeded());
   CHECK(world.handler.requests.size() == world.calls.size());
+}
+
+TEST_CASE("a busy program returns connections that another one needs", "[remote][multiplex]") {
+  ConcurrentWorld world(false, {.max_connections_per_address = 66});
+  world.world.set_link({.min_delay = 10ms, .max_delay = 20ms});
+  world.send_many(8000, "/", ConcurrentWorld::write());
+  world.run(1s);
+  const auto other = world.pool.to_url(0);
+  std::vector<std::unique_ptr<Connections::Ticket>> tickets(8);
+  for (auto& ticket : tickets)
+    ticket = other->send({.message = {.target = "/held/"}, .timeout = 30s}, [](const Ending&) {});
+  world.run(2s);
+  CHECK(world.held.size() == 8);
+  CHECK_FALSE(world.calls.back().ending);
+}
+
+TEST_CASE("the number of calls in flight can be limited", "[remote][multiplex]") {
+  ConcurrentWorld world(GENERATE(true, false));
+  world.options.limits.max_calls = 10;
+  world.send_many(100, "/held/");
+  world.run();
+  CHECK(world.held.size() == 10);
+}
+
+TEST_CASE_METHOD(ConcurrentWorld, "writes behind a stalled agent expire unsent", "[remote][multiplex]") {
+  for (int i = 0; i < 50; ++i) {
+    send("/held/", write(20'000));
+    run(2ms);
+  }
+  run(1min);
+  CHECK(std::ranges::count_if(calls, [](const Sent& call) { return call.ending.value().sent; }) == 8);
+}
+
+TEST_CASE_METHOD(ConcurrentWorld, "large responses arrive eight at a time", "[remote][multiplex]") {
+  warm_up();
+  calls.clear();
+  padding = 1U << 20;
+  const Duration began = world.now();
+  send_many(64, "/");
+  REQUIRE(world.run_until([&] { return std::ranges::any_of(calls, &Sent::succeeded); }, 20s));
+  const Duration first = world.now() - began;
+  REQUIRE(world.run_until([&] { return all_succeeded(); }, 20s));
+  CHECK(first < (world.now() - began) / 4);
 }
 
 TEST_CASE("large responses lower the number of calls in flight", "[remote][multiplex]") {
