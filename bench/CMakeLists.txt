@@ -14,10 +14,8 @@ discovery_own_code(kv_load_client)
 target_link_libraries(kv_load_client PRIVATE discovery::client)
 
 # A build without tests need not have cpp-httplib.
-find_package(PkgConfig REQUIRED)
-pkg_check_modules(HTTPLIB IMPORTED_TARGET cpp-httplib)
-if(HTTPLIB_FOUND)
-  target_link_libraries(calls_bench PRIVATE PkgConfig::HTTPLIB)
+if(TARGET httplib::httplib)
+  target_link_libraries(calls_bench PRIVATE httplib::httplib)
 else()
   message(STATUS "libdiscovery: calls_bench is not built, because it needs cpp-httplib")
   set_target_properties(calls_bench PROPERTIES EXCLUDE_FROM_ALL TRUE)

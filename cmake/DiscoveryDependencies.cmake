@@ -112,9 +112,19 @@ else()
        ${leveldb_and_re2})
 endif()
 
-# cpp-httplib: a blocking client and server, for examples and tests only. Debian compiles it, and its
-# definitions belong to the ABI, hence pkg-config.
-if(DISCOVERY_BUILD_TESTS OR DISCOVERY_BUILD_EXAMPLES)
-  find_package(PkgConfig REQUIRED)
-  pkg_check_modules(HTTPLIB REQUIRED IMPORTED_TARGET cpp-httplib)
+# --- tests, examples and benchmarks ------------------------------------------------------------------------------------
+
+# cpp-httplib's definitions belong to its ABI. Debian states them for pkg-config, and its own installation for CMake.
+if(DISCOVERY_BUILD_TESTS OR DISCOVERY_BUILD_EXAMPLES OR DISCOVERY_BUILD_BENCH)
+  find_package(httplib CONFIG QUIET)
+  find_package(PkgConfig QUIET)
+  if(NOT TARGET httplib::httplib AND PKG_CONFIG_FOUND)
+    pkg_check_modules(HTTPLIB IMPORTED_TARGET cpp-httplib)
+    if(HTTPLIB_FOUND)
+      add_library(httplib::httplib ALIAS PkgConfig::HTTPLIB)
+    endif()
+  endif()
+  if(NOT TARGET httplib::httplib AND (DISCOVERY_BUILD_TESTS OR DISCOVERY_BUILD_EXAMPLES))
+    message(FATAL_ERROR "The tests and examples need cpp-httplib; on Debian and Ubuntu, install libcpp-httplib-dev and pkgconf")
+  endif()
 endif()

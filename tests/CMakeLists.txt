@@ -38,7 +38,7 @@ function(discovery_test_code target)
   target_compile_options(${target} PRIVATE $<IF:$<AND:$<CXX_COMPILER_ID:GNU>,$<CONFIG:Release>>,-Og,-O0> -U_FORTIFY_SOURCE)
   set_property(TARGET ${target} PROPERTY POSITION_INDEPENDENT_CODE) # alike for all: they share a header
   target_link_libraries(${target} PRIVATE $<TARGET_NAME_IF_EXISTS:discovery_daemon> discovery_internal Catch2::Catch2
-                                          PkgConfig::HTTPLIB OpenSSL::SSL OpenSSL::Crypto discovery_test_flags)
+                                          httplib::httplib OpenSSL::SSL OpenSSL::Crypto discovery_test_flags)
   if(Catch2_VERSION VERSION_GREATER_EQUAL 3)
     target_include_directories(${target} PRIVATE "${support_dir}/catch2_v3")
   endif()
@@ -88,8 +88,8 @@ foreach(source e2e/dns_flood e2e/embedded_server e2e/gossip_member e2e/raft_memb
   target_link_libraries(${program} PRIVATE discovery_internal)
   add_dependencies(e2e_programs ${program})
 endforeach()
-target_link_libraries(mesh_service PRIVATE PkgConfig::HTTPLIB OpenSSL::SSL OpenSSL::Crypto)
-target_link_libraries(greeter PRIVATE PkgConfig::HTTPLIB)
+target_link_libraries(mesh_service PRIVATE httplib::httplib OpenSSL::SSL OpenSSL::Crypto)
+target_link_libraries(greeter PRIVATE httplib::httplib)
 
 foreach(source e2e/leader_candidate linearizability/library_client)
   cmake_path(GET source FILENAME program)
