@@ -5,6 +5,7 @@ include(CheckCXXCompilerFlag)
 include(CheckCXXSourceCompiles)
 include(CheckLinkerFlag)
 include(CheckPIESupported)
+include(CMakePushCheckState)
 
 # --- flags, as a target that our own targets link privately ----------------------------------------------------------
 

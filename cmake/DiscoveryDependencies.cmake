@@ -112,6 +112,25 @@ else()
        ${leveldb_and_re2})
 endif()
 
+# --- the daemon --------------------------------------------------------------------------------------------------------
+
+# The libraries do not include this header.
+if(DISCOVERY_BUILD_DAEMON OR DISCOVERY_BUILD_TESTS)
+  cmake_push_check_state()
+  set(CMAKE_REQUIRED_INCLUDES "${DISCOVERY_HEADER_rapidjson_document_h}")
+  set(CMAKE_REQUIRED_FLAGS -w)
+  check_cxx_source_compiles("#include <rapidjson/document.h>\nint main() {}" DISCOVERY_RAPIDJSON_COMPILES)
+  cmake_pop_check_state()
+  if(NOT DISCOVERY_RAPIDJSON_COMPILES)
+    set(header "${DISCOVERY_HEADER_rapidjson_document_h}/rapidjson/document.h")
+    # The next run searches and checks again.
+    unset(DISCOVERY_HEADER_rapidjson_document_h CACHE)
+    unset(DISCOVERY_RAPIDJSON_COMPILES CACHE)
+    message(FATAL_ERROR "This compiler rejects ${header}, which discoveryd and the tests need. RapidJSON 1.1.0 has an "
+                        "error in GenericStringRef::operator=; install a later snapshot and add it to CMAKE_PREFIX_PATH.")
+  endif()
+endif()
+
 # --- tests, examples and benchmarks ------------------------------------------------------------------------------------
 
 # cpp-httplib's definitions belong to its ABI. Debian states them for pkg-config, and its own installation for CMake.
