@@ -40,7 +40,8 @@ if(DISCOVERY_STATIC_RUNTIME AND CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT DISC
     mark_as_advanced(DISCOVERY_STATIC_${library})
     list(APPEND archives "${DISCOVERY_STATIC_${library}}")
   endforeach()
-  if(NOT archives MATCHES "NOTFOUND")
+  # With Protobuf from a CMake package, libprotobuf.a may be of another installation, or need further archives.
+  if(NOT archives MATCHES "NOTFOUND" AND NOT Protobuf_CONFIG)
     # The parts of Abseil that RE2 needs vary by version, and pkgconf 1.8 takes a minute to list them. The linker picks.
     cmake_path(GET DISCOVERY_STATIC_absl_base PARENT_PATH folder)
     file(GLOB abseil "${folder}/libabsl_*.a")

@@ -131,6 +131,23 @@ if(DISCOVERY_BUILD_DAEMON OR DISCOVERY_BUILD_TESTS)
   endif()
 endif()
 
+if(DISCOVERY_BUILD_DAEMON)
+  # Only Protobuf's own package knows which parts of Abseil it needs. Debian does not ship it.
+  if(NOT TARGET protobuf::libprotobuf)
+    find_package(Protobuf CONFIG QUIET) # without a version, which would exclude later major ones
+  endif()
+  if(Protobuf_CONFIG AND Protobuf_VERSION VERSION_GREATER_EQUAL 3.21 AND TARGET protobuf::libprotobuf)
+    get_target_property(Protobuf_INCLUDE_DIRS protobuf::libprotobuf INTERFACE_INCLUDE_DIRECTORIES)
+    list(GET Protobuf_INCLUDE_DIRS 0 Protobuf_INCLUDE_DIR)
+    find_program(Protobuf_PROTOC_EXECUTABLE protoc)
+  else()
+    find_package(Protobuf 3.21 REQUIRED)
+  endif()
+  if(NOT Protobuf_PROTOC_EXECUTABLE)
+    message(FATAL_ERROR "protoc is missing; scripts/setup installs what the build needs")
+  endif()
+endif()
+
 # --- tests, examples and benchmarks ------------------------------------------------------------------------------------
 
 # cpp-httplib's definitions belong to its ABI. Debian states them for pkg-config, and its own installation for CMake.

@@ -1,11 +1,6 @@
 # What the module xds needs beyond the others: libprotobuf, and its schema as an embedded descriptor set. Only the daemon
 # and its tests link it.
 
-find_package(Protobuf 3.21 REQUIRED GLOBAL)
-if(NOT Protobuf_PROTOC_EXECUTABLE)
-  message(FATAL_ERROR "protoc is missing; scripts/setup installs what the build needs")
-endif()
-
 block()
   set(folder "${PROJECT_SOURCE_DIR}/lib/frontend/xds/schema")
   set(script "${PROJECT_SOURCE_DIR}/cmake/embed_xds_schema.cmake")
