@@ -28,6 +28,13 @@ if(DISCOVERY_BUILD_UI AND DISCOVERY_ESBUILD AND DISCOVERY_GZIP AND DISCOVERY_PRE
     COMMENT "Bundling the web interface"
     VERBATIM)
 else()
-  message(STATUS "discoveryd is built without its web interface: esbuild and node-preact are needed for it")
+  if(DISCOVERY_BUILD_UI)
+    message(WARNING "discoveryd is built without its web interface, which needs:\n"
+                    "  esbuild: ${DISCOVERY_ESBUILD}\n"
+                    "  gzip: ${DISCOVERY_GZIP}\n"
+                    "  Preact 8: ${DISCOVERY_PREACT}\n"
+                    "Install what was not found. -DDISCOVERY_PREACT=FILE names Preact 8's src/preact.js, and "
+                    "-DDISCOVERY_BUILD_UI=OFF turns this warning off.")
+  endif()
   execute_process(COMMAND "${CMAKE_COMMAND}" "-DOUTPUT=${DISCOVERY_UI_SOURCE}" -P "${ui_embed}")
 endif()
