@@ -5,7 +5,6 @@
 #include <spawn.h>
 #include <sys/mman.h>
 #include <sys/signalfd.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -14,6 +13,7 @@
 #include <system_error>
 
 #include "daemon/cli/format.h"
+#include "lib/foundation/base/signal_mask.h"
 #include "lib/foundation/base/strings.h"
 
 namespace discovery::cli {
@@ -79,6 +79,25 @@ struct SpawnSetup {
   posix_spawnattr_t attributes;
   posix_spawn_file_actions_t actions;
 };
+
+/// A descriptor that becomes readable when the child has ended; the child is not reaped. A thread waits for
+/// it, because Linux before 5.3 and some sandboxes have no pidfd_open.
+Result<env::UniqueFd> watch_exit(pid_t child) {
+  constexpr std::string_view kFailure = "cannot monitor the child process";
+  std::array<int, 2> ends{};
+  if (::pipe2(ends.data(), O_CLOEXEC) != 0) return env::posix_error(kFailure, errno);
+  env::UniqueFd ended(ends[0]);
+  try {
+    base::spawn_thread([child, closed_on_return = env::UniqueFd(ends[1])] {
+      siginfo_t info{};
+      while (::waitid(P_PID, static_cast<id_t>(child), &info, WEXITED | WNOWAIT) < 0 && errno == EINTR) {
+      }
+    }).detach();
+  } catch (const std::system_error& error) {
+    return env::posix_error(kFailure, error.code().value());
+  }
+  return ended;
+}
 
 /// As Go names signals.
 std::string signal_name(int number) {
@@ -147,8 +166,12 @@ Result<Program> Program::start(const ProgramOptions& options, const Environment&
   const int error = ::posix_spawnp(&pid, arguments[0].c_str(), &setup.actions, &setup.attributes,
                                    pointers(arguments).data(), pointers(environment).data());
   if (error != 0) return failure(error, arguments[0]);
-  env::UniqueFd ended(static_cast<int>(::syscall(SYS_pidfd_open, pid, 0)));
-  return Program(pid, has_group, std::move(ended));
+  Result<env::UniqueFd> ended = watch_exit(pid);
+  if (ended.ok()) return Program(pid, has_group, std::move(*ended));
+  Program unwatched(pid, has_group, {});
+  unwatched.signal(SIGKILL);
+  (void)unwatched.wait();
+  return ended.status();
 }
 
 void Program::signal(int number) const { ::kill(has_group_ ? -pid_ : pid_, number); }

@@ -4,19 +4,23 @@
     tests/e2e/lock_command.py
 
 A lock is held, waited for, refused in time, and lost with its session or because the agent has fallen silent; signals
-reach the program; a semaphore's places are shared with contenders that are not ours, living and dead. Exits with 1, and says what went otherwise, if
-something did. Loopback only.
+reach the program; a semaphore's places are shared with contenders that are not ours, living and dead.
+Exits with 1 and reports what failed. Loopback only.
 """
 
 import base64
+import ctypes
+import errno
 import itertools
 import json
 import os
 import signal
+import struct
 import subprocess
 import sys
 import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 from harness.agent import DAEMON, Agent
 from harness.check import PATIENCE, Failure, eventually, expect
@@ -154,6 +158,30 @@ def signals(agent, folder):
     return "handed on: HUP, TERM"
 
 
+def deny_pidfd_open():
+    """Makes pidfd_open fail as before Linux 5.3, for the calling thread and the processes that it starts."""
+    load, jump_if_equal, give = 0x20, 0x15, 0x06
+    pidfd_open, fail, allow = 434, 0x00050000, 0x7FFF0000
+    set_no_new_privs, set_seccomp, mode_filter = 38, 22, 2
+    rules = [(load, 0, 0, 0), (jump_if_equal, 0, 1, pidfd_open), (give, 0, 0, fail | errno.ENOSYS), (give, 0, 0, allow)]
+    code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *rule) for rule in rules))
+    program = struct.pack("HP", len(rules), ctypes.addressof(code))
+    prctl = ctypes.CDLL(None).prctl
+    expect("PR_SET_NO_NEW_PRIVS returns", prctl(set_no_new_privs, *map(ctypes.c_ulong, (1, 0, 0, 0))), 0)
+    expect("PR_SET_SECCOMP returns", prctl(set_seccomp, ctypes.c_ulong(mode_filter), program), 0)
+
+
+def without_pidfd(agent, folder):
+    with ThreadPoolExecutor(1) as thread:
+        thread.submit(deny_pidfd_open).result()
+        lock = thread.submit(Lock, agent, folder, "-child-exit-code", "e2e/pidfd").result()
+        lock.await_line("held true")
+        expect("the lock is held while the program runs", "Session" in entry_of(agent, "e2e/pidfd/.lock"), True)
+        expect("it ends with", lock.let_end(), 0)
+    expect("the key is gone", entry_of(agent, "e2e/pidfd/.lock"), None)
+    return "the lock was released when the program ended"
+
+
 def lost(agent, folder):
     # The shell's child must go as well; a shell alone would leave it behind.
     beating = os.path.join(folder, "beating")
@@ -241,7 +269,7 @@ def main():
     with tempfile.TemporaryDirectory() as folder, open(os.path.join(folder, "log"), "w", encoding="utf-8") as log:
         agent = Agent(["-dev"], log)
         try:
-            for scenario in (handed_on, signals, lost, semaphore, silence):
+            for scenario in (handed_on, signals, without_pidfd, lost, semaphore, silence):
                 try:
                     print(f"{scenario.__name__}: {scenario(agent, folder)}", flush=True)
                 except (Failure, OSError, TimeoutError, subprocess.TimeoutExpired) as failure:
