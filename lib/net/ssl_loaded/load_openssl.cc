@@ -9,11 +9,16 @@
 namespace discovery::tls {
 namespace {
 
-constexpr const char* kLibrary = "libssl.so.3";  // brings libcrypto.so.3 along
-static_assert(OPENSSL_SHLIB_VERSION == 3);
+// Only the major version of the headers has their ABI.
+#define DISCOVERY_OPENSSL_ABI OPENSSL_MSTR(OPENSSL_SHLIB_VERSION)
+
+constexpr const char* kLibrary = "libssl.so." DISCOVERY_OPENSSL_ABI;  // brings libcrypto along
+constexpr const char* kNeeded =
+    "TLS needs OpenSSL " DISCOVERY_OPENSSL_ABI ", Debian's libssl" DISCOVERY_OPENSSL_ABI;
 
 [[gnu::section(".note.dlopen"), gnu::used, gnu::aligned(4)]] constexpr base::LoadNote kNote = {
-    .text = {R"([{"soname":["libssl.so.3"],"feature":"tls","description":"TLS","priority":"recommended"}])"}};
+    .text = {R"([{"soname":["libssl.so.)" DISCOVERY_OPENSSL_ABI
+             R"("],"feature":"tls","description":"TLS","priority":"recommended"}])"}};
 
 }  // namespace
 
@@ -29,7 +34,7 @@ Result<const OpenSsl*> load_openssl() {
 #define DISCOVERY_OPENSSL_FUNCTION(name) library.find(#name, api.name);
 #include "lib/net/tls/openssl_functions.inc"
 #undef DISCOVERY_OPENSSL_FUNCTION
-    if (Status status = library.status("TLS needs OpenSSL 3, Debian's libssl3"); !status.ok()) return status;
+    if (Status status = library.status(kNeeded); !status.ok()) return status;
     guard_against_cleanup(api);
     resolved = true;
   }

@@ -87,9 +87,10 @@ std::string key_id_of(const OpenSsl& api, X509_REQ* request) {
   });
 }
 
-std::string_view text_of(const ASN1_STRING* text) {
-  if (text == nullptr || text->length <= 0) return {};
-  return {reinterpret_cast<const char*>(text->data), static_cast<std::size_t>(text->length)};
+std::string_view text_of(const OpenSsl& api, const ASN1_STRING* text) {
+  const int size = text == nullptr ? 0 : api.ASN1_STRING_length(text);
+  if (size <= 0) return {};
+  return {reinterpret_cast<const char*>(api.ASN1_STRING_get0_data(text)), static_cast<std::size_t>(size)};
 }
 std::string hex_of(std::string_view bytes) {
   return colon_hex({reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size()});
@@ -126,6 +127,13 @@ class Maker {
                                terms.not_before.time_since_epoch().count()) != nullptr &&
             api_.ASN1_TIME_set(api_.X509_getm_notAfter(get()), terms.not_after.time_since_epoch().count()) !=
                 nullptr);
+  }
+  void set_subject(const std::string& common_name) {
+    const Handle<X509_NAME> name(api_.X509_NAME_new(), api_.X509_NAME_free);
+    const auto* const text = reinterpret_cast<const unsigned char*>(common_name.c_str());
+    require(ok_ && name &&
+            api_.X509_NAME_add_entry_by_txt(name.get(), "CN", MBSTRING_UTF8, text, -1, -1, 0) == 1 &&
+            api_.X509_set_subject_name(get(), name.get()) == 1);
   }
   void extend(const Extension& extension) {
     require(ok_ && extension && api_.X509_add_ext(get(), extension.get(), -1) == 1);
@@ -172,7 +180,7 @@ std::vector<std::string> names_in(const OpenSsl& api, const GENERAL_NAMES* names
   const int size = names == nullptr ? 0 : api.OPENSSL_sk_num(list);
   for (int at = 0; at < size; ++at) {
     const auto* const name = static_cast<const GENERAL_NAME*>(api.OPENSSL_sk_value(list, at));
-    if (name->type == kind) found.emplace_back(text_of(name->d.ia5));
+    if (name->type == kind) found.emplace_back(text_of(api, name->d.ia5));
   }
   return found;
 }
@@ -305,7 +313,7 @@ Result<LoadedIssuerPtr> load_issuer(const Issuer& issuer) {
       *api, read_certificate(**api, issuer.certificate), read_key(**api, issuer.private_key), {}});
   if (!loaded->certificate || !loaded->key)
     return invalid_argument("the issuer's certificate or key is invalid");
-  loaded->key_id = text_of((*api)->X509_get0_subject_key_id(loaded->certificate.get()));
+  loaded->key_id = text_of(**api, (*api)->X509_get0_subject_key_id(loaded->certificate.get()));
   if (loaded->key_id.empty()) loaded->key_id = key_id_of(**api, loaded->key.get());
   return LoadedIssuerPtr(std::move(loaded));
 }
@@ -380,10 +388,10 @@ Result<CertificateFacts> inspect_certificate(const std::string& certificate) {
   unsigned length = 0;
   if (api.X509_digest(it, api.EVP_sha1(), digest.data(), &length) != 1) return failure(api, "a digest");
   facts.fingerprint = colon_hex(std::span(digest).first(length));
-  facts.key_id = hex_of(text_of(api.X509_get0_subject_key_id(it)));
-  facts.issuer_key_id = hex_of(text_of(api.X509_get0_authority_key_id(it)));
+  facts.key_id = hex_of(text_of(api, api.X509_get0_subject_key_id(it)));
+  facts.issuer_key_id = hex_of(text_of(api, api.X509_get0_authority_key_id(it)));
   const ASN1_INTEGER* const serial = api.X509_get_serialNumber(it);
-  facts.serial_number = hex_of(text_of(serial));
+  facts.serial_number = hex_of(text_of(api, serial));
   if (api.ASN1_INTEGER_get_uint64(&facts.serial, serial) != 1) facts.serial = 0;
   facts.not_before = moment(api, api.X509_getm_notBefore(it));
   facts.not_after = moment(api, api.X509_getm_notAfter(it));
@@ -415,10 +423,8 @@ Result<std::string> make_root_certificate(const RootSubject& subject, const std:
   if (!key) return invalid_argument("not a private key");
   Maker maker(api, {api.X509_new(), api.X509_free});
   maker.set({subject.serial_number, subject.not_before, subject.not_after});
-  X509_NAME* const name = api.X509_get_subject_name(maker.get());
-  const auto* const text = reinterpret_cast<const unsigned char*>(subject.common_name.c_str());
-  maker.require(api.X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_UTF8, text, -1, -1, 0) == 1 &&
-                api.X509_set_issuer_name(maker.get(), name) == 1 &&
+  maker.set_subject(subject.common_name);
+  maker.require(api.X509_set_issuer_name(maker.get(), api.X509_get_subject_name(maker.get())) == 1 &&
                 api.X509_set_pubkey(maker.get(), key.get()) == 1);
   maker.extend(NID_key_usage, "critical,digitalSignature,keyCertSign,cRLSign");
   maker.extend(NID_basic_constraints, "critical,CA:TRUE");
@@ -480,9 +486,11 @@ Result<std::string> sign_leaf(const std::string& request, const LoadedIssuer& is
   if (Status status = check(*names); !status.ok()) return status;
   Maker maker(api, {api.X509_new(), api.X509_free});
   maker.set(terms);
-  maker.require(
-      api.X509_set_issuer_name(maker.get(), api.X509_get_subject_name(issuer.certificate.get())) == 1 &&
-      copy_public_key(api, api.X509_get_X509_PUBKEY(maker.get()), api.X509_REQ_get_X509_PUBKEY(read.get())));
+  // OpenSSL 4 returns it as const, but X509_set_pubkey would encode the key anew.
+  auto* const public_key = const_cast<X509_PUBKEY*>(api.X509_get_X509_PUBKEY(maker.get()));
+  maker.require(api.X509_set_issuer_name(maker.get(), api.X509_get_subject_name(issuer.certificate.get())) ==
+                    1 &&
+                copy_public_key(api, public_key, api.X509_REQ_get_X509_PUBKEY(read.get())));
   maker.extend(NID_key_usage, "critical,digitalSignature,keyEncipherment,dataEncipherment,keyAgreement");
   maker.extend(NID_ext_key_usage, "clientAuth,serverAuth");
   maker.extend(NID_basic_constraints, "critical,CA:FALSE");
@@ -543,11 +551,8 @@ Result<std::string> sign_intermediate(const std::string& request, const std::str
   Maker maker(api, {api.X509_new(), api.X509_free});
   if (maker.get() == nullptr) return failure(api, "a certificate");
   maker.set(terms);
-  const std::string common_name = "sec-" + std::to_string(terms.serial_number) + ".consul.ca";
-  const auto* const text = reinterpret_cast<const unsigned char*>(common_name.c_str());
-  X509_NAME* const subject = api.X509_get_subject_name(maker.get());
+  maker.set_subject("sec-" + std::to_string(terms.serial_number) + ".consul.ca");
   maker.require(
-      api.X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_UTF8, text, -1, -1, 0) == 1 &&
       api.X509_set_issuer_name(maker.get(), api.X509_get_subject_name((*signer)->certificate.get())) == 1 &&
       api.X509_set_pubkey(maker.get(), api.X509_REQ_get0_pubkey(read.get())) == 1);
   maker.extend(NID_key_usage, "critical,digitalSignature,keyCertSign,cRLSign");

@@ -21,7 +21,7 @@ void ClientSessions::keep(const OpenSsl& api, const std::string& server, SSL& ss
 
 bool peer_has_expired(const OpenSsl& api, SSL_SESSION& session) {
   const X509* const peer = api.SSL_SESSION_get0_peer(&session);
-  return peer != nullptr && api.X509_cmp_current_time(api.X509_getm_notAfter(peer)) <= 0;
+  return peer != nullptr && api.X509_cmp_current_time(api.X509_get0_notAfter(peer)) <= 0;
 }
 
 }  // namespace discovery::tls
