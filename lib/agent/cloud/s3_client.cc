@@ -10,6 +10,7 @@
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/go_number.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/nettle/finish.h"
 
 namespace discovery::cloud {
 namespace {
@@ -22,9 +23,7 @@ std::string content_md5(std::string_view body) {
   md5_ctx context;
   md5_init(&context);
   md5_update(&context, body.size(), reinterpret_cast<const std::uint8_t*>(body.data()));
-  std::string digest(MD5_DIGEST_SIZE, '\0');
-  md5_digest(&context, digest.size(), reinterpret_cast<std::uint8_t*>(digest.data()));
-  return base::encode_base64(digest);
+  return base::encode_base64(base::finish_nettle_digest(md5_digest, &context, MD5_DIGEST_SIZE));
 }
 
 /// S3 sends white space while it works, which XML does not allow before the declaration.

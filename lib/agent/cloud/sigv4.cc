@@ -10,6 +10,7 @@
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/go_time.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/nettle/finish.h"
 
 namespace discovery::cloud {
 namespace {
@@ -18,9 +19,7 @@ std::string hmac_sha256(std::string_view key, std::string_view message) {
   hmac_sha256_ctx context;
   hmac_sha256_set_key(&context, key.size(), reinterpret_cast<const std::uint8_t*>(key.data()));
   hmac_sha256_update(&context, message.size(), reinterpret_cast<const std::uint8_t*>(message.data()));
-  std::string digest(SHA256_DIGEST_SIZE, '\0');
-  hmac_sha256_digest(&context, digest.size(), reinterpret_cast<std::uint8_t*>(digest.data()));
-  return digest;
+  return base::finish_nettle_digest(hmac_sha256_digest, &context, SHA256_DIGEST_SIZE);
 }
 
 }  // namespace

@@ -7,6 +7,8 @@
 #include <nettle/memops.h>
 #include <nettle/nettle-meta.h>
 
+#include "lib/foundation/nettle/finish.h"
+
 namespace discovery::tls {
 namespace {
 
@@ -24,16 +26,14 @@ struct AesGcm::Context {
   /// Appends `in`, encrypted or decrypted, and returns its tag. `nonce` has kNonceSize bytes.
   std::string transform(bool encrypt, std::string_view nonce, std::string_view associated,
                         std::string_view in, std::string& out) {
-    static_assert(kNonceSize == GCM_IV_SIZE);
+    static_assert(kNonceSize == GCM_IV_SIZE && kTagSize == GCM_DIGEST_SIZE);
     const std::size_t before = out.size();
     out.resize(before + in.size());
     auto* const to = reinterpret_cast<std::uint8_t*>(out.data() + before);
     cipher.set_nonce(&state, bytes(nonce));
     cipher.update(&state, associated.size(), bytes(associated));
     (encrypt ? cipher.encrypt : cipher.decrypt)(&state, in.size(), to, bytes(in));
-    std::string tag(kTagSize, '\0');
-    cipher.digest(&state, tag.size(), reinterpret_cast<std::uint8_t*>(tag.data()));
-    return tag;
+    return base::finish_nettle_digest(cipher.digest, &state, kTagSize);
   }
 
   const nettle_aead& cipher;

@@ -6,6 +6,7 @@
 #include <nettle/sha2.h>
 
 #include "lib/foundation/base/encoding.h"
+#include "lib/foundation/nettle/finish.h"
 
 namespace discovery::base {
 
@@ -21,18 +22,14 @@ void Sha256::add(std::string_view piece) {
 }
 
 std::string Sha256::finish_bytes() {
-  std::string digest(SHA256_DIGEST_SIZE, '\0');
-  ::sha256_digest(state_.get(), digest.size(), reinterpret_cast<std::uint8_t*>(digest.data()));
-  return digest;
+  return finish_nettle_digest(::sha256_digest, state_.get(), SHA256_DIGEST_SIZE);
 }
 
 std::string sha512_hex(std::string_view text) {
   sha512_ctx context{};
   ::sha512_init(&context);
   ::sha512_update(&context, text.size(), reinterpret_cast<const std::uint8_t*>(text.data()));
-  std::string digest(SHA512_DIGEST_SIZE, '\0');
-  ::sha512_digest(&context, digest.size(), reinterpret_cast<std::uint8_t*>(digest.data()));
-  return encode_hex(digest);
+  return encode_hex(finish_nettle_digest(::sha512_digest, &context, SHA512_DIGEST_SIZE));
 }
 
 }  // namespace discovery::base
