@@ -3,6 +3,7 @@
 #include <dirent.h>
 #include <malloc.h>
 #include <sched.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <fstream>
@@ -56,8 +57,15 @@ std::map<std::string, std::chrono::nanoseconds> thread_times() {
 }
 
 HeapUse heap_use() {
+#if defined(__GLIBC__) && __GLIBC__ * 100 + __GLIBC_MINOR__ >= 233
   const struct mallinfo2 heap = ::mallinfo2();
   return {heap.uordblks + heap.hblkhd, heap.fordblks};
+#else
+  // Without the allocator's statistics, all anonymous resident memory counts as used.
+  std::size_t total = 0, resident = 0, file_backed = 0;
+  std::ifstream("/proc/self/statm") >> total >> resident >> file_backed;
+  return {(resident - file_backed) * static_cast<std::size_t>(::sysconf(_SC_PAGESIZE)), 0};
+#endif
 }
 
 }  // namespace discovery::base

@@ -232,10 +232,10 @@ class Child final : public base::LocalCounted<Child> {
                            "the exit status of " + options_.arguments.front() +
                                " is unknown: this process ignores SIGCHLD or reaps children elsewhere"));
     }
-    if (reaped < 0) status = W_EXITCODE(0, SIGKILL);
     read_output(output_);
     if (options_.separate_errors) read_output(errors_);
     result_.exit_code = WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+    if (reaped < 0) result_.exit_code = 128 + SIGKILL;
     result_.output_size = output_.tail.total();
     result_.output = output_.tail.take();
     result_.errors = errors_.tail.take();
