@@ -16,6 +16,7 @@ constexpr int kTurnPatience = 2;
 /// For Traffic::kProgram without HTTP/2. By default, an agent allows 200 for all programs of a host.
 constexpr std::size_t kMaxProgramConnections = 64;
 constexpr Duration kSurplusIdleTimeout = std::chrono::seconds(1);
+constexpr Duration kLastMoment = std::chrono::milliseconds(500);
 constexpr Duration kLimitTestInterval = std::chrono::milliseconds(100);
 /// How a request waits for busy programs to return connections.
 constexpr Duration kRefusalPause = std::chrono::milliseconds(50);
@@ -52,7 +53,9 @@ class Connections::Sending final : public Ticket {
     if (list_ != nullptr) {
       std::exchange(list_, nullptr)->erase(place_);
       // Its timer ends it. Sending it now would only make its outcome unknown.
-      if (lane.stalled && !request_.waits && left() < request_.timeout / 4) return;
+      if (lane.stalled && !request_.waits && !request_.repeatable &&
+          left() < std::min(request_.timeout / 4, kLastMoment))
+        return;
     }
     list_ = &lane.active;
     place_ = list_->insert(list_->end(), this);

@@ -87,8 +87,11 @@ void AgentCore::attach(Parts parts, bool has_own_thread) {
   parts_ = parts;
   in_process_ = parts.in_process;
   if (!parts.ends_with_process) budget_.emplace();
-  if (budget_ && in_process_)
-    gate_ = std::make_unique<CallGate>([this](UniqueFunction<void()> task) { (void)post(std::move(task)); });
+  if (budget_ && in_process_) {
+    const auto post_task = [this](UniqueFunction<void()> task) { (void)post(std::move(task)); };
+    read_gate_ = std::make_unique<CallGate>(post_task);
+    write_gate_ = std::make_unique<CallGate>(post_task);
+  }
   direct_ = dynamic_cast<DirectBackend*>(parts.stack);
   delayed_.emplace(*parts.env);
   is_attached_ = true;
@@ -133,8 +136,9 @@ void AgentCore::run_queued() {
 
 void AgentCore::detach() {
   const bool loop_has_failed = has_own_thread_ && !on_loop();
-  if (gate_) gate_->open();
   run_queued();
+  if (write_gate_) write_gate_->flush();
+  if (read_gate_) read_gate_->flush();
   owners_.stop();
   function_checks_.reset();
   while (!attached_.empty()) {

@@ -96,19 +96,22 @@ class Completion {
   Completion(Completion&&) noexcept = default;
   Completion& operator=(Completion&&) = delete;
   ~Completion() {
-    if (state_) state_->finish(Status(Code::kCancelled, "the agent has stopped"));
+    if (!state_) return;
+    state_->release();
+    state_->finish(Status(Code::kCancelled, "the agent has stopped"));
   }
 
   void operator()(Result<T> result) {
     const std::shared_ptr<State> state = std::exchange(state_, nullptr);
+    state->release();
     // The backend has seen the stop first, but its kCancelled does not mean that a write was not sent.
     if (result.status().code() == Code::kCancelled && state->source.stop_requested())
       return state->finish(state->stopped());
     state->finish(std::move(result));
   }
 
-  /// Holds `bytes` of `budget` until the call ends, and makes it pass `gate` unless that is null. False if
-  /// there is no room.
+  /// Holds `bytes` of `budget` until the work is over, which can be after a timeout, and likewise a place in
+  /// `gate` unless that is null. False if the budget has no room.
   bool charge(CallBudget& budget, std::size_t bytes, CallGate* gate) {
     if (!budget.acquire(bytes)) return false;
     state_->budget = &budget;
@@ -137,16 +140,11 @@ class Completion {
     if (call.stop.stop_possible()) state->forward.emplace(call.stop, Forward{state->source});
     const bool timed = call.timeout > Duration::zero();
     if (timed && !state->write) start_timer(state, env, call.timeout);
-    if (state->gate == nullptr || state->gate->try_enter()) {
+    state->entered = state->gate != nullptr && state->gate->try_enter();
+    if (state->gate == nullptr || state->entered) {
       work(std::move(completion));
     } else {
-      if (!timed) start_timer(state, env, CallGate::kMaxWait);
-      state->place =
-          state->gate->wait([timed, waiting = std::move(completion), work = std::move(work)]() mutable {
-            waiting.state_->place.reset();
-            if (!timed) waiting.state_->timer.reset();
-            work(std::move(waiting));
-          });
+      wait_at_gate(std::move(completion), env, call.timeout, std::move(work));
     }
     // The backend's timer for the same timeout fires first, because only it knows whether a write was sent.
     constexpr Duration kMargin = std::chrono::milliseconds(1);
@@ -169,6 +167,26 @@ class Completion {
     std::stop_source to;
     void operator()() { to.request_stop(); }
   };
+
+  static void wait_at_gate(Completion completion, env::Env& env, Duration timeout,
+                           UniqueFunction<void(Completion)> work) {
+    State& state = *completion.state_;
+    if (timeout <= Duration::zero()) start_timer(completion.state_, env, CallGate::kMaxWait);
+    state.place =
+        state.gate->wait([&state, &clock = env.clock(), since = env.clock().monotonic(), timeout,
+                          waiting = std::move(completion), work = std::move(work)](bool entered) mutable {
+          state.place.reset();
+          state.entered = entered;
+          if (!entered) return;  // dropping it says that the agent has stopped
+          if (timeout <= Duration::zero()) {
+            state.timer.reset();
+          } else if (clock.monotonic() - since >
+                     timeout - timeout / 4) {  // its outcome would probably be unknown
+            return waiting(Status(Code::kResourceExhausted, "the call waited too long behind other calls"));
+          }
+          work(std::move(waiting));
+        });
+  }
 
   static void start_timer(const std::shared_ptr<State>& timed, env::Env& env, Duration timeout) {
     timed->timer = env.make_timer();
@@ -197,8 +215,7 @@ class Completion {
       Callback callback = std::move(done);
       done = nullptr;
       if (counted) count_writes(*core, -1);
-      if (budget != nullptr) budget->release(charged);
-      if (gate != nullptr && begun) place ? gate->cancel(*place) : gate->leave();
+      if (place) gate->cancel(*place);
       timer.reset();
       forward.reset();
       stop.reset();
@@ -215,6 +232,11 @@ class Completion {
       };
       auto held = std::make_shared<Held>(Held{std::move(callback), std::move(result)});
       post_callback(*host, [held] { held->callback(std::move(held->result)); });
+    }
+
+    void release() {
+      if (budget != nullptr) budget->release(charged);
+      if (entered) gate->leave();
     }
 
     bool may_take_effect() const { return write && !place; }
@@ -238,7 +260,7 @@ class Completion {
     CallGate* gate = nullptr;              // likewise
     std::optional<CallGate::Place> place;  // while it waits there
     std::size_t charged = 0;
-    bool begun = false, write = false, counted = false;
+    bool begun = false, entered = false, write = false, counted = false;
     std::stop_source source{std::nostopstate};
     std::optional<std::stop_callback<GiveUp>> stop;
     std::optional<std::stop_callback<Forward>> forward;
@@ -340,8 +362,8 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
       if (call.stop.stop_requested() || stop.stop_requested())
         return done(Status(Code::kCancelled, "the call was cancelled"));
       Completion<T> completion(core->host_, core, std::move(done));
-      if (cost > 0 && core->budget_ && !completion.charge(*core->budget_, cost, core->gate_.get()) &&
-          !core->forked())
+      CallGate* const gate = (kind == CallKind::kRead ? core->read_gate_ : core->write_gate_).get();
+      if (cost > 0 && core->budget_ && !completion.charge(*core->budget_, cost, gate) && !core->forked())
         return (void)core->post(
             [refused = std::move(completion)]() mutable { refused(CallBudget::refusal()); });
       core->begin<T>(call, kind, std::move(stop), std::move(work), std::move(completion));
@@ -382,8 +404,8 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
 
   const base::ForkMark process_;
   mutable std::atomic<int> writes_ = 0;
-  std::optional<CallBudget> budget_;  // none if the state is only in this process's memory
-  std::unique_ptr<CallGate> gate_;    // null in remote mode too, which has its own queues
+  std::optional<CallBudget> budget_;                  // none if the state is only in this process's memory
+  std::unique_ptr<CallGate> read_gate_, write_gate_;  // null in remote mode too, which has its own queues
   const std::shared_ptr<Executor> host_;
   std::shared_ptr<Executor> executor_;
   std::shared_ptr<Observer> observer_;

@@ -34,16 +34,41 @@ TEST_CASE("calls beyond the limit in flight wait, and can end unsent", "[call][b
   const auto host = host_in(fleet, "client");
   fleet.world.run_for(20s);
   fleet.world.set_link({.min_delay = 20ms, .max_delay = 20ms, .window_bytes = 1U << 20});
-  constexpr std::size_t kCalls = 6 * CallGate::kMaxInFlight;
+  constexpr std::size_t kCalls = 8 * CallGate::kMaxInFlight;
   for (std::size_t i = 0; i < kCalls; ++i)
     host->kv().put("k", "v").then([&](const Result<Index>& result) { succeeded += result.ok() ? 1 : 0; });
   const Result<Index> late = result_of(fleet, host->kv().put(Put{.key = "late"}, {.timeout = 1ms}));
   CHECK(late.status().code() == Code::kDeadlineExceeded);
   CHECK(code_of(fleet, host->open_session()) == "ok");
+  CHECK(code_of(fleet, host->kv().get("k")) == "ok");
   CHECK(succeeded < kCalls);
-  CHECK_FALSE(value_of(fleet, host->kv().get("late")).value->has_value());
   fleet.world.run_for(1s);
   CHECK(succeeded == kCalls);
+  CHECK_FALSE(value_of(fleet, host->kv().get("late")).value->has_value());
+}
+
+TEST_CASE("timeouts and a stop do not send all waiting writes", "[call][budget]") {
+  std::map<Code, std::size_t> results;
+  node::Fleet fleet(1);
+  auto host = host_in(fleet, "client");
+  fleet.world.run_for(20s);
+  fleet.world.set_link({.min_delay = 400ms, .max_delay = 400ms});
+  const auto put_many = [&](Duration timeout) {
+    for (int batch = 0; batch < 10; ++batch) {
+      for (std::size_t i = 0; i < CallGate::kMaxInFlight; ++i) {
+        host->kv().put(Put{.key = "k"}, {.timeout = timeout}).then([&](const Result<Index>& result) {
+          ++results[result.status().code()];
+        });
+      }
+      fleet.world.run_for(5ms);
+    }
+  };
+  put_many(500ms);
+  fleet.world.run_for(2s);
+  CHECK(results[Code::kUnknownOutcome] == CallGate::kMaxInFlight);
+  put_many({});
+  host.reset();
+  CHECK(results[Code::kCancelled] == 2 * CallGate::kMaxInFlight);
 }
 
 }  // namespace
