@@ -14,6 +14,7 @@ import argparse
 import base64
 import contextlib
 import http.client
+import itertools
 import json
 import os
 import pathlib
@@ -204,12 +205,14 @@ class Bench:
         return self.figures(line, self.peer.cpu_us() - before, memory)
 
 
-def measure(options: argparse.Namespace, setup: str) -> Iterator[tuple[Row, Figures, Figures]]:
+def measure(options: argparse.Namespace, setup: str, ours_first: bool) -> Iterator[tuple[Row, Figures, Figures]]:
     with tempfile.TemporaryDirectory(dir=os.getcwd()) as folder, contextlib.chdir(folder), contextlib.ExitStack() as cleanup:
         bench = Bench(options, setup, cleanup)
         for row in ROWS:
-            if row.setup == setup:
-                yield row, bench.through_library(row), bench.through_go(row)
+            if row.setup != setup:
+                continue
+            theirs = None if ours_first else bench.through_go(row)
+            yield row, bench.through_library(row), theirs or bench.through_go(row)
 
 
 def report(row: Row, rounds: list[tuple[Figures, Figures]]) -> bool:
@@ -226,7 +229,7 @@ def report(row: Row, rounds: list[tuple[Figures, Figures]]) -> bool:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     setups = list(dict.fromkeys(row.setup for row in ROWS))
-    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--rounds", type=int, default=4)
     parser.add_argument("--seconds", type=float, default=2, help="per measurement")
     parser.add_argument("--only", choices=setups, action="append")
     parser.add_argument("--agent", default=DAEMON, type=os.path.abspath, help="a build of discoveryd")
@@ -240,8 +243,8 @@ def main() -> int:
     rounds = defaultdict(list)
     with workspace() as folder:
         os.chdir(folder)
-        for setup in chosen * options.rounds:
-            for row, ours, theirs in measure(options, setup):
+        for number, setup in itertools.product(range(options.rounds), chosen):
+            for row, ours, theirs in measure(options, setup, number % 2 == 0):
                 rounds[row].append((ours, theirs))
     print("| Call | In flight | Per second | p99 | Peer: per second | Peer: p99 "
           "| Rate (range) | Servers' CPU time | Program's memory |")
