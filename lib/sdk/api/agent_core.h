@@ -125,6 +125,8 @@ class Completion {
 
   /// Requested by Call::stop and by the operation's Async::stop_source(). For passing on to a backend.
   std::stop_token stop_token() const noexcept { return state_->source.get_token(); }
+  /// What the wait at a CallGate has taken of Call::timeout. A backend must get only the rest.
+  Duration waited() const noexcept { return state_->waited; }
 
   /// Runs `work(completion)`, and answers in its place after a timeout or a stop.
   template <class Work>
@@ -180,8 +182,8 @@ class Completion {
           if (!entered) return;  // dropping it says that the agent has stopped
           if (timeout <= Duration::zero()) {
             state.timer.reset();
-          } else if (clock.monotonic() - since >
-                     timeout - timeout / 4) {  // its outcome would probably be unknown
+          } else if (state.waited = clock.monotonic() - since;
+                     state.waited > timeout - timeout / 4) {  // its outcome would probably be unknown
             return waiting(Status(Code::kResourceExhausted, "the call waited too long behind other calls"));
           }
           work(std::move(waiting));
@@ -260,6 +262,7 @@ class Completion {
     CallGate* gate = nullptr;              // likewise
     std::optional<CallGate::Place> place;  // while it waits there
     std::size_t charged = 0;
+    Duration waited{};
     bool begun = false, entered = false, write = false, counted = false;
     std::stop_source source{std::nostopstate};
     std::optional<std::stop_callback<GiveUp>> stop;
@@ -352,18 +355,20 @@ class AgentCore : public std::enable_shared_from_this<AgentCore> {
   ServiceOwners& owners() noexcept { return owners_; }
 
   /// A call: runs `work(parts, completion)` on the loop, and limits how long it may take. `cost` is its
-  /// share of the CallBudget; 0 exempts it, so that a flood of other calls cannot starve it.
+  /// share of the CallBudget; 0 exempts it, so that a flood of other calls cannot starve it. Unless
+  /// `may_queue`, it skips the CallGate.
   template <class T, class Work>
-  Async<T> ask(const Call& call, CallKind kind, Work work, std::size_t cost = 0) {
+  Async<T> ask(const Call& call, CallKind kind, Work work, std::size_t cost = 0, bool may_queue = true) {
     std::stop_source stop;
-    auto begin = [core = shared_from_this(), call, kind, stop, cost,
+    auto begin = [core = shared_from_this(), call, kind, stop, cost, may_queue,
                   work = std::move(work)](typename Async<T>::Callback done) mutable {
       const SimulatedWait wait(done);
       if (call.stop.stop_requested() || stop.stop_requested())
         return done(Status(Code::kCancelled, "the call was cancelled"));
       Completion<T> completion(core->host_, core, std::move(done));
       CallGate* const gate = (kind == CallKind::kRead ? core->read_gate_ : core->write_gate_).get();
-      if (cost > 0 && core->budget_ && !completion.charge(*core->budget_, cost, gate) && !core->forked())
+      if (cost > 0 && core->budget_ && !completion.charge(*core->budget_, cost, may_queue ? gate : nullptr) &&
+          !core->forked())
         return (void)core->post(
             [refused = std::move(completion)]() mutable { refused(CallBudget::refusal()); });
       core->begin<T>(call, kind, std::move(stop), std::move(work), std::move(completion));

@@ -42,9 +42,10 @@ Async<T> call_http_api(api::AgentCore& core, ApiRequest request, const Call& cal
                                                             api::Completion<T> done) mutable {
     std::stop_source given_up;
     done.on_given_up([given_up]() mutable { given_up.request_stop(); });
+    const Duration timeout = call.timeout - done.waited();
     api::ModeStack::of(parts).request(
         {.method = request.method, .target = request.path, .body = std::move(request.body)},
-        {.token = call.token, .timeout = call.timeout, .stop = given_up.get_token()},
+        {.token = call.token, .timeout = timeout, .stop = given_up.get_token()},
         [convert, done = std::move(done)](Result<http1::ClientResponse> response) mutable {
           response.ok() ? done(convert(*response)) : done(response.status());
         });

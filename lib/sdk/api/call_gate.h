@@ -46,7 +46,8 @@ class CallGate {
  private:
   void start_waiting() {
     posted_ = false;
-    while (in_flight_ < limit_ && !waiting_.empty()) {
+    // Calls that end at once leave room for more, which get the next turn.
+    for (std::size_t left = limit_; left > 0 && in_flight_ < limit_ && !waiting_.empty(); --left) {
       ++in_flight_;
       take_first()(true);
     }

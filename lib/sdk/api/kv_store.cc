@@ -108,6 +108,7 @@ Async<Index> apply(AgentCore& core, const Call& call, model::KvOperation command
           return done(too_large(command.value.size(), parts.max_value_size));
         std::string key = command.key;
         call.stop = done.stop_token();
+        call.timeout -= done.waited();
         parts.backend->apply(std::move(command), call)
             .then([done = std::move(done),
                    key = std::move(key)](const Result<model::Outcome>& outcome) mutable {
@@ -153,6 +154,7 @@ Async<View<KvPairs>> KVStore::list_page(std::string prefix, KvPage page, Read re
                how = to_model(std::move(read))](const AgentCore::Parts&,
                                                 Completion<View<KvPairs>> done) mutable {
     how.call.stop = done.stop_token();
+    how.call.timeout -= done.waited();
     api::read_page(*core, std::move(query), std::move(how),
                    [done = std::move(done)](const Result<model::Answer>& answer) mutable {
                      if (!answer.ok()) return done(answer.status());
@@ -196,6 +198,7 @@ Async<Index> KVStore::commit(std::vector<KvOperation> operations, const Call& ca
           const AgentCore::Parts& parts, Completion<Index> done) mutable {
         if (Status status = check_size(*command, parts); !status.ok()) return done(std::move(status));
         call.stop = done.stop_token();
+        call.timeout -= done.waited();
         parts.backend->apply(std::move(*command), call)
             .then([done = std::move(done)](const Result<model::Outcome>& outcome) mutable {
               if (!outcome.ok()) return done(outcome.status());

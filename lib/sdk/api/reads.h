@@ -34,15 +34,17 @@ void start_read(AgentCore& core, model::Query query, model::Read read, Async<mod
 template <class T, class Convert>
 Async<T> read_once(AgentCore& core, model::Query query, model::Read read, Convert convert) {
   const Call call = read.call;
+  const bool may_queue = !read.accept_last_known;  // an outage fills the queue
   auto work = [&core, query = std::make_unique<model::Query>(std::move(query)), read = std::move(read),
                convert](const AgentCore::Parts&, Completion<T> done) mutable {
     read.call.stop = done.stop_token();
+    read.call.timeout -= done.waited();
     start_read(core, std::move(*query), std::move(read),
                [convert, done = std::move(done)](const Result<model::Answer>& answer) mutable {
                  answer.ok() ? done(convert(*answer)) : done(answer.status());
                });
   };
-  return core.ask<T>(call, CallKind::kRead, std::move(work), CallBudget::kOverhead);
+  return core.ask<T>(call, CallKind::kRead, std::move(work), CallBudget::kOverhead, may_queue);
 }
 
 /// The same as a view. `convert` turns the model::Value into a shared_ptr<const T>.

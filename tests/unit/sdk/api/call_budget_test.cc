@@ -71,5 +71,27 @@ TEST_CASE("timeouts and a stop do not send all waiting writes", "[call][budget]"
   CHECK(results[Code::kCancelled] == 2 * CallGate::kMaxInFlight);
 }
 
+TEST_CASE("in an outage, waiting writes stay unsent and lookups use their saved view", "[call][budget]") {
+  std::map<Code, std::size_t> results;
+  node::Fleet fleet(1);
+  const auto host = host_in(fleet, "client");
+  fleet.world.run_for(20s);
+  value_of(fleet, host->registry().find("web"));
+  for (std::size_t server = 0; server < 3; ++server) fleet.crash(server);
+  fleet.world.run_for(2min);
+  for (std::size_t i = 0; i < CallGate::kMaxInFlight + 10; ++i) {
+    host->kv().get("k").then([](const auto&) {});
+    host->kv().put(Put{.key = "k"}, {.timeout = 10s}).then([&](const Result<Index>& result) {
+      ++results[result.status().code()];
+    });
+  }
+  const Duration began = fleet.world.now();
+  CHECK(code_of(fleet, host->registry().find("web")) == "ok");
+  CHECK(fleet.world.now() - began < 2s);
+  fleet.world.run_for(20s);
+  CHECK(results[Code::kUnknownOutcome] == 0);
+  CHECK(results[Code::kUnavailable] + results[Code::kDeadlineExceeded] == CallGate::kMaxInFlight + 10);
+}
+
 }  // namespace
 }  // namespace discovery::api
