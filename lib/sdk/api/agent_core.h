@@ -148,10 +148,7 @@ class Completion {
     } else {
       wait_at_gate(std::move(completion), env, call.timeout, std::move(work));
     }
-    // The backend's timer for the same timeout fires first, because only it knows whether a write was sent.
-    constexpr Duration kMargin = std::chrono::milliseconds(1);
-    if (timed && state->write && state->done)
-      start_timer(state, env, std::min(call.timeout, Duration::max() - kMargin) + kMargin);
+    limit_write(state, env, call.timeout);
   }
 
  private:
@@ -170,23 +167,32 @@ class Completion {
     void operator()() { to.request_stop(); }
   };
 
+  /// The backend's timer for the same timeout fires first, because only it knows whether a write was sent.
+  static void limit_write(const std::shared_ptr<State>& state, env::Env& env, Duration timeout) {
+    constexpr Duration kMargin = std::chrono::milliseconds(1);
+    if (timeout > Duration::zero() && state->write && state->done)
+      start_timer(state, env, std::min(timeout, Duration::max() - kMargin) + kMargin);
+  }
+
   static void wait_at_gate(Completion completion, env::Env& env, Duration timeout,
                            UniqueFunction<void(Completion)> work) {
     State& state = *completion.state_;
     if (timeout <= Duration::zero()) start_timer(completion.state_, env, CallGate::kMaxWait);
     state.place =
-        state.gate->wait([&state, &clock = env.clock(), since = env.clock().monotonic(), timeout,
+        state.gate->wait([&state, &env, since = env.clock().monotonic(), timeout,
                           waiting = std::move(completion), work = std::move(work)](bool entered) mutable {
           state.place.reset();
           state.entered = entered;
           if (!entered) return;  // dropping it says that the agent has stopped
           if (timeout <= Duration::zero()) {
             state.timer.reset();
-          } else if (state.waited = clock.monotonic() - since;
+          } else if (state.waited = env.clock().monotonic() - since;
                      state.waited > timeout - timeout / 4) {  // its outcome would probably be unknown
             return waiting(Status(Code::kResourceExhausted, "the call waited too long behind other calls"));
           }
+          const std::shared_ptr<State> started = waiting.state_;
           work(std::move(waiting));
+          limit_write(started, env, timeout - started->waited);
         });
   }
 

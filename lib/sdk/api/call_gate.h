@@ -39,7 +39,7 @@ class CallGate {
   /// For a stopping agent: starts as many calls as its grace period can take, and ends the others.
   void flush() {
     limit_ = 8 * kMaxInFlight;
-    start_waiting();
+    while (in_flight_ < limit_ && !waiting_.empty()) start_waiting();
     while (!waiting_.empty()) take_first()(false);
   }
 

@@ -34,7 +34,8 @@ void start_read(AgentCore& core, model::Query query, model::Read read, Async<mod
 template <class T, class Convert>
 Async<T> read_once(AgentCore& core, model::Query query, model::Read read, Convert convert) {
   const Call call = read.call;
-  const bool may_queue = !read.accept_last_known;  // an outage fills the queue
+  // An outage fills the queue, and must not keep a lookup from its saved view.
+  const bool may_queue = !read.accept_last_known || read.consistency == Consistency::kConsistent;
   auto work = [&core, query = std::make_unique<model::Query>(std::move(query)), read = std::move(read),
                convert](const AgentCore::Parts&, Completion<T> done) mutable {
     read.call.stop = done.stop_token();
