@@ -11,7 +11,7 @@ GET = b"GET /v1/status/leader HTTP/1.1\r\nHost: a\r\n"
 # (what, bytes, the status line's end); None: the connection is closed without a word, or with nothing that counts.
 STRANGE = [
     ("HTTP/0.9", b"GET /\r\n\r\n", BAD),
-    ("HTTP/2 as text", b"GET / HTTP/2.0\r\nHost: a\r\n\r\n", "505 HTTP Version Not Supported: unsupported protocol version"),
+    ("the preface of HTTP/2", b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "505 HTTP Version Not Supported: unsupported protocol version"),
     ("a version of the future", b"GET / HTTP/3.0\r\nHost: a\r\n\r\n",
      "505 HTTP Version Not Supported: unsupported protocol version"),
     ("TLS", b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03" + bytes(range(256)) * 2 + b"\r\n\r\n", BAD),

@@ -8,6 +8,7 @@
 
 #include "lib/foundation/base/backoff.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/net/http1/server_state.h"
 #include "lib/net/http2/client.h"
 
 namespace discovery::remote {
@@ -98,7 +99,8 @@ void Multiplexer::on_connected(Result<std::unique_ptr<env::Stream>> stream) {
   auto opened = http2::ClientConnection::open(env_, *std::move(stream),
                                               {.max_body_bytes = limits_.max_answer_bytes,
                                                .window_bytes = kSharedWindowBytes,
-                                               .max_large_responses = limits_.max_connections});
+                                               .max_large_responses = limits_.max_connections,
+                                               .first_setting = http1::kCleartextSetting});
   if (!opened.ok()) return end_attempt(kReconnectPause);
   candidate_ = std::make_shared<Connection>();
   candidate_->http2 = *std::move(opened);

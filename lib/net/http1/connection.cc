@@ -73,6 +73,15 @@ bool is_other_protocol(std::string_view start) {
   return end < kVersionSize || !start.substr(end - kVersionSize).starts_with(" HTTP/");
 }
 
+/// Clients send this much in one write. If it arrives in pieces, they are refused and use HTTP/1.1.
+bool asks_for_http2(std::string_view start) {
+  constexpr std::string_view kPreface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+  constexpr std::size_t kSetting = kPreface.size() + 9;  // after the frame's header
+  const auto byte = [&](std::size_t at) { return static_cast<unsigned char>(start[at]); };
+  return start.size() > kSetting + 1 && start.starts_with(kPreface) &&
+         byte(kSetting) * 256 + byte(kSetting + 1) == kCleartextSetting;
+}
+
 }  // namespace
 
 Connection::Connection(ServerState& server, std::unique_ptr<env::Stream> stream)
@@ -232,7 +241,7 @@ void Connection::look_for_head() {
 
 void Connection::parse_head(std::size_t size) {
   if (const Successor successor = std::exchange(successor_, nullptr);
-      successor != nullptr && in_.data().starts_with("PRI * HTTP/2.0\r\n\r\n"))
+      successor != nullptr && asks_for_http2(in_.data()))
     return hand_over(successor);
   incoming_ = server_->take_incoming();
   Incoming& incoming = *incoming_;

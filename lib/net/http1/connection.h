@@ -24,7 +24,7 @@ class Connection final : public Exchange, public Supervised {
   using Successor = decltype(AlternateProtocol::serve);
 
   /// Serves the requests that come. `surplus`: it is beyond the limit of its address. `successor`, unless
-  /// null, takes over if the client starts with the preface of HTTP/2.
+  /// null, takes over if the client starts with the preface of HTTP/2 and kCleartextSetting.
   static void serve(ServerState& server, std::unique_ptr<env::Stream> stream, bool surplus,
                     Successor successor);
 

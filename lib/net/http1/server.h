@@ -78,7 +78,7 @@ class ServerState;
 
 /// Another version of HTTP, served with the same handler, limits and counters.
 struct AlternateProtocol {
-  /// If null, a client selects it by starting with the preface of HTTP/2 (RFC 9113, section 3.3).
+  /// If null, a client selects it by starting with the preface of HTTP/2 and kCleartextSetting.
   bool (*is_spoken_on)(const env::Stream& stream) = nullptr;
   /// Takes over a connection. `surplus`: it is beyond the limit of its address.
   void (*serve)(ServerState& server, std::unique_ptr<env::Stream> stream, bool surplus) = nullptr;

@@ -34,6 +34,10 @@ inline constexpr const char* kTooManyConnections =
 /// A response with such a status does not show that its request's credentials are valid.
 constexpr bool is_refusal(int status) { return status >= 400 && status != 404; }
 
+/// Without TLS, only a client whose first HTTP/2 setting has this identifier gets HTTP/2; other servers
+/// ignore it (RFC 9113, section 6.5.2). Misdirected gRPC clients and h2ping checks are refused, as by Consul.
+inline constexpr std::uint16_t kCleartextSetting = 0xf0d1;
+
 /// The body of a 431.
 inline std::string head_too_large(const ServerOptions& options) {
   return "431 Request Header Fields Too Large: the limits are " + std::to_string(options.max_header_bytes) +

@@ -198,9 +198,10 @@ Status ClientConnection::begin() {
   session_.reset(session);
   const std::int32_t window =
       limits_.max_large_responses > 0 ? NGHTTP2_INITIAL_WINDOW_SIZE : limits_.window_bytes;
-  const std::array<nghttp2_settings_entry, 2> settings = {
-      {{NGHTTP2_SETTINGS_ENABLE_PUSH, 0},
-       {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, static_cast<std::uint32_t>(window)}}};
+  std::vector<nghttp2_settings_entry> settings;
+  if (limits_.first_setting != 0) settings.push_back({limits_.first_setting, 1});
+  settings.push_back({NGHTTP2_SETTINGS_ENABLE_PUSH, 0});
+  settings.push_back({NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, static_cast<std::uint32_t>(window)});
   if (nghttp2_submit_settings(session, NGHTTP2_FLAG_NONE, settings.data(), settings.size()) != 0 ||
       nghttp2_session_set_local_window_size(session, NGHTTP2_FLAG_NONE, 0, limits_.window_bytes) != 0)
     return no_memory;

@@ -58,6 +58,7 @@ struct Limits {
   /// How many responses may exceed 64 KiB at a time; the others stall there. 0: any number. Not for
   /// connections with streamed requests.
   std::size_t max_large_responses = 0;
+  std::uint16_t first_setting = 0;  ///< an extension to announce with the value 1; 0: none
 };
 
 /// Receives the events of a request whose bodies are streamed.

@@ -300,14 +300,14 @@ TEST_CASE("large responses lower the number of calls in flight", "[remote][multi
   CHECK(world.held.size() < 30);
 }
 
-TEST_CASE("HTTP/2 without TLS starts only with the first bytes of a connection", "[remote][multiplex]") {
+TEST_CASE("HTTP/2 without TLS must be requested in the first bytes", "[remote][multiplex]") {
   ConcurrentWorld world;
-  world.byte_by_byte();
-  const std::string preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+  const std::string preface("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\6\4\0\0\0\0\0\xf0\xd1\0\0\0\1", 39);
   http1::RawClient early(world.clients, {world.machine.address(), 80}),
       late(world.clients, {world.machine.address(), 80});
   early.send(preface);
-  late.send(http1::get("/") + preface);
+  const bool lacks_setting = GENERATE(true, false);
+  late.send(lacks_setting ? std::string(preface).replace(33, 1, "x") : http1::get("/") + preface);
   world.run(1s);
   CHECK(early.received.at(3) == 4);  // the type of a SETTINGS frame
   CHECK_THAT(late.received, Catch::Contains("HTTP/1.1 505"));
