@@ -91,7 +91,7 @@ endforeach()
 target_link_libraries(mesh_service PRIVATE httplib::httplib OpenSSL::SSL OpenSSL::Crypto)
 target_link_libraries(greeter PRIVATE httplib::httplib)
 
-foreach(source e2e/leader_candidate linearizability/library_client)
+foreach(source e2e/leader_candidate e2e/library_client)
   cmake_path(GET source FILENAME program)
   add_executable(${program} EXCLUDE_FROM_ALL ${source}.cc)
   discovery_own_code(${program})

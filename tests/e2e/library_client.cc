@@ -1,4 +1,4 @@
-// Makes the calls of workload.py's LibraryClient in remote mode, one per line of standard input.
+// Makes the calls of tests/linearizability's LibraryClient in remote mode, one per line of standard input.
 //
 //     library_client URL
 //
