@@ -31,7 +31,7 @@ PLOTTED = {"cluster": ("etcd 3.7", "Three servers: {} ({})"), "writes": ("Consul
 def sections(consul: str) -> dict[str, list[str]]:
     beside_consul = ["--agent", DAEMON, "--consul", consul]
     return {
-        "library": [*WITH_ETCD, "bench/library_beside_etcd.py", "--seconds=1.5", "--consul", consul],
+        "library": [*WITH_ETCD, "bench/library_beside_etcd.py", "--seconds=1", "--consul", consul],
         "cluster": [*WITH_ETCD, "bench/beside_etcd.py", "--rounds=5", "--seconds=1.5"],
         "writes": ["bench/single_server.py", "writes", "--rounds=5"],
         "counts": [*WITH_ETCD, "bench/write_cost.py"],
