@@ -76,7 +76,7 @@ struct ResolverOptions {
   RetryPolicy retry{};
   std::shared_ptr<Observer> observer{};  ///< gets the attempts and the ejections
   std::string name{};  ///< the label `resolver` of the metrics; empty: the name of the first instance seen
-  /// True: asynchronous calls run the observer on up to 64 threads of the resolver, and continue on `timers`,
+  /// True: asynchronous calls run the observer on threads of the resolver, and continue on `timers`,
   /// which must then be thread-safe. False, and in a simulation: it runs in place, which is faster.
   bool observer_may_block = true;
 };

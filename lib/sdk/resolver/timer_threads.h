@@ -7,7 +7,7 @@
 namespace discovery::resolver {
 
 /// The system's clock, with timers on threads that start on demand. While a task runs, another thread waits
-/// for the next one, so a task that blocks delays no other, up to 64 at a time. Tasks must not throw. The
+/// for the next one, so a task that blocks holds up no other. Tasks must not throw. The
 /// destructor drops pending tasks, and may run inside a task. Threads: safe.
 std::shared_ptr<TimerClock> make_timer_threads();
 

@@ -203,6 +203,21 @@ TEST_CASE("obsolete timers do not pile up behind a pending one", "[hedging]") {
   CHECK(captured.use_count() < 100);
 }
 
+TEST_CASE("a timer fires however many others block", "[hedging]") {
+  const auto timers = resolver::make_timer_threads();
+  for (int round = 0; round < 2; ++round) {  // surplus threads end in between
+    std::promise<void> release;
+    const auto fired = std::make_shared<std::promise<void>>();
+    const auto block = [released = release.get_future().share()] { released.wait(); };
+    for (int i = 0; i < 200; ++i) timers->after(0s, block, {});
+    const auto fire = [fired] { fired->set_value(); };
+    const std::future<void> seen = fired->get_future();
+    timers->after(1ms, fire, {});
+    CHECK(seen.wait_for(20s) == std::future_status::ready);
+    release.set_value();
+  }
+}
+
 TEST_CASE("extreme timeouts and budgets are clamped", "[hedging]") {
   constexpr double kNan = std::numeric_limits<double>::quiet_NaN();
   Resolver resolver(fixed_source(3), nullptr, {.retry_ratio = kNan, .min_retries_per_second = kNan});
