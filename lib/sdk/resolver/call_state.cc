@@ -71,8 +71,7 @@ void CallState::note_timeout(const CallAttempt& failed, Duration now) {
   const bool unsent = failed.outcome == AttemptOutcome::kNotExecuted;
   if (plan_.expired(now)) {
     resolver_.slow_connects_until = unsent && cut_short_ ? now + kSuspension : Duration::min();
-  } else if (unsent && failed.connect_timeout > Duration::zero() &&
-             failed.latency >= failed.connect_timeout) {
+  } else if (plan_.cut_short(failed)) {
     cut_short_ = true;
   }
 }
@@ -152,8 +151,12 @@ std::optional<Duration> CallState::retry(const CallAttempt& ended) {
       untried_ = *std::move(picked);
   }
   const auto pause = plan_.pause(history_.count, plan_.needs_untried(now) && !untried_, now, jitter_.next());
-  if (pause)
+  // Such an attempt was ended only for the sake of this retry, and has put no load on its instance.
+  if (pause && plan_.cut_short(ended)) {
+    resolver_.count(&ResolverStats::retries);
+  } else if (pause) {
     history_.over_budget = !resolver_.spend(&ResolverStats::retries, &ResolverStats::refused_retries, now);
+  }
   if (!pause || history_.over_budget) release_untried();
   // A first attempt at another tier multiplies no tier's load.
   if (history_.over_budget && history_.further_tier() >= resolver_.sources.size()) return std::nullopt;

@@ -74,7 +74,7 @@ class CallState {
   base::Draw jitter_;
   AttemptHistory history_;
   std::optional<Picked> untried_;  ///< from retry() for next(); a second pick would skip its instance
-  bool cut_short_ = false;         ///< an attempt has reached its connect timeout
+  bool cut_short_ = false;         ///< an attempt has reached the default connect timeout
 };
 
 }  // namespace discovery::resolver

@@ -30,6 +30,11 @@ class RetryPlan {
   /// @{
   unsigned attempts() const { return attempts_; }
   std::optional<bool> idempotent() const { return idempotent_; }
+  /// Whether the default connect timeout has ended the attempt.
+  bool cut_short(const CallAttempt& ended) const {
+    return !connect_timeout_ && ended.outcome == AttemptOutcome::kNotExecuted &&
+           ended.connect_timeout > Duration::zero() && ended.latency >= ended.connect_timeout;
+  }
   bool expired(Duration now) const { return deadline_ && now >= *deadline_; }
   /// The call's remaining time; 0: unlimited.
   Duration left(Duration now) const;

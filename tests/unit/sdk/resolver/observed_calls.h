@@ -66,7 +66,7 @@ struct Calls {
             std::move(policy), complete(std::move(options))) {}
 
   ResolverOptions complete(ResolverOptions options) const {
-    options.min_retries_per_second = 1000;
+    if (options.min_retries_per_second > 0) options.min_retries_per_second = 1000;
     options.seed = 1;
     options.timers = timers;
     options.observer = recorder;

@@ -68,6 +68,19 @@ TEST_CASE("the default connect timeout yields while all instances connect slowly
   }
 }
 
+TEST_CASE("the default connect timeout fails no call for lack of retry budget", "[retry]") {
+  const Driver driver = GENERATE(Driver::kBlocking, Driver::kAsync, Driver::kLease);
+  Calls calls(9, {.retry_ratio = 0, .min_retries_per_second = 0});
+  const Function slow_handshake = [&](CallAttempt& attempt) {
+    if (attempt.connect_timeout == 0s) return Status();
+    calls.timers->now += attempt.connect_timeout;
+    attempt.outcome = AttemptOutcome::kNotExecuted;
+    return Status(Code::kUnavailable, "cannot connect");
+  };
+  CHECK(calls.call(driver, slow_handshake).back().status.ok());
+  CHECK(calls.call(driver, slow_handshake, {.retry = {.connect_timeout = 1s}}).size() == 1);
+}
+
 TEST_CASE("a call without time makes no attempt", "[retry]") {
   const Driver driver = GENERATE(Driver::kBlocking, Driver::kAsync, Driver::kHedged, Driver::kLease);
   using Time = std::chrono::system_clock::time_point;
