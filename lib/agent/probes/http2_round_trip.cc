@@ -5,6 +5,7 @@
 
 #include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/net/http1/header_fields.h"
 #include "lib/net/http2/client.h"
 
 namespace discovery::health {
@@ -12,14 +13,12 @@ namespace {
 
 http2::Request to_http2(const http1::ClientRequest& from) {
   http2::Request request{from.method, "https", from.host, from.target, {}, from.body};
-  for (const std::string_view line : base::split(from.headers.lines(), '\n')) {
-    const std::size_t colon = line.find(':');
-    if (colon == std::string_view::npos) continue;
-    std::string name = base::to_lower(line.substr(0, colon));
+  http1::for_each_field(from.headers, [&](std::string_view given, std::string_view value) {
+    std::string name = base::to_lower(given);
     // Connection-specific fields are forbidden (RFC 9113, section 8.2.2).
-    if (name == "keep-alive" || name == "proxy-connection" || name == "upgrade" || name == "te") continue;
-    request.fields.push_back({std::move(name), std::string(base::trim(line.substr(colon + 1)))});
-  }
+    if (name == "keep-alive" || name == "proxy-connection" || name == "upgrade" || name == "te") return;
+    request.fields.push_back({std::move(name), std::string(value)});
+  });
   if (!from.body.empty() || (from.method != "GET" && from.method != "HEAD"))
     request.fields.push_back({"content-length", std::to_string(from.body.size())});
   return request;

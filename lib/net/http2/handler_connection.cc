@@ -13,6 +13,7 @@
 
 #include "lib/foundation/base/strings.h"
 #include "lib/net/http1/end_listeners.h"
+#include "lib/net/http1/header_fields.h"
 #include "lib/net/http1/server_state.h"
 #include "lib/net/http1/upload.h"
 #include "lib/net/http2/server_session.h"
@@ -22,7 +23,7 @@ namespace {
 
 using http1::Wait;
 
-constexpr std::uint32_t kMaxHandlerStreams = 250;  // as in Go
+constexpr std::uint32_t kMaxHandlerStreams = 512;
 /// Includes requests that the client has reset and the handler still works on.
 constexpr std::size_t kMaxHandlerExchanges = 1000;
 constexpr std::uint32_t kUploadWindowBytes = 1U << 20;
@@ -427,13 +428,10 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
     std::vector<nghttp2_nv> fields;
     fields.reserve(kUsualFields);
     fields.push_back(name_value(":status", status));
-    for (std::string_view rest = response.headers.lines(); !rest.empty();) {
-      const std::string_view line = rest.substr(0, rest.find("\r\n"));
-      rest.remove_prefix(line.size() + 2);
-      const std::size_t colon = line.find(':');
-      if (!is_connection_specific(line.substr(0, colon)))  // nghttp2 converts names to lower case
-        fields.push_back(name_value(line.substr(0, colon), base::trim(line.substr(colon + 1))));
-    }
+    http1::for_each_field(response.headers, [&](std::string_view name, std::string_view value) {
+      // nghttp2 converts names to lower case.
+      if (!is_connection_specific(name)) fields.push_back(name_value(name, value));
+    });
     fields.push_back(name_value("date", server_->date));
     const bool bodiless = http1::has_no_body(response.status);
     if (!streaming_ && !bodiless) fields.push_back(name_value("content-length", length));

@@ -12,6 +12,7 @@
 #include "lib/foundation/env/random.h"
 #include "lib/foundation/filter/linked_re2.h"
 #include "lib/model/catalog/validation.h"
+#include "lib/net/http1/header_fields.h"
 #include "lib/node/serving/local_request.h"
 #include "lib/node/settings.h"
 #include "lib/sdk/api/option_checks.h"
@@ -23,10 +24,9 @@ namespace {
 
 http1::ClientResponse to_client_response(const http1::Response& response) {
   http1::ClientResponse result{.status = response.status, .body = std::string(response.body.view())};
-  for (const std::string_view line : base::split(response.headers.lines(), '\n')) {
-    if (const std::size_t colon = line.find(':'); colon != std::string_view::npos)
-      result.headers.emplace_back(line.substr(0, colon), base::trim(line.substr(colon + 1)));
-  }
+  http1::for_each_field(response.headers, [&](std::string_view name, std::string_view value) {
+    result.headers.emplace_back(name, value);
+  });
   return result;
 }
 
