@@ -34,6 +34,7 @@ enum class Traffic : std::uint8_t {
   kLock,          ///< opening and closing sessions, acquiring and releasing
   kRegistration,  ///< with health reports and leases
   kRenewal,       ///< of sessions
+  kSpare,         ///< probes that open further connections for kProgram
   kProbe,         ///< whether the agent is alive, and which it is
 };
 
@@ -51,6 +52,9 @@ struct Request {
   Traffic traffic = Traffic::kProgram;  ///< unless it waits or is a stream
 };
 
+/// A request that any agent answers without asking a server. Any status will do: Consul answers 404.
+Request probe(Traffic traffic, Duration timeout);
+
 /// How a request ended.
 struct Ending {
   Result<http1::ClientResponse> response;
@@ -62,12 +66,13 @@ struct Ending {
 /// that turns out to be closed is replaced, and the request repeated, where that does no harm.
 ///
 /// When Traffic::kProgram outgrows its connections, it moves to one HTTP/2 connection, or gets more
-/// connections if the agent has no HTTP/2.
+/// connections if the agent has no HTTP/2. Each of those answers a probe first, because a proxy at its limit
+/// may accept a connection and never read from it.
 ///
 /// Threads: the loop's. Blocks: never. What it hands out must be gone before it.
 class Connections {
  public:
-  using Done = UniqueFunction<void(Ending)>;
+  using Done = UniqueFunction<void(Ending&&)>;
 
   /// A request on its way. Destroying it cancels it: its callback then never runs.
   class Ticket {
@@ -140,10 +145,15 @@ class Connections {
     return request.waits ? waiting_ : by_traffic_[static_cast<std::size_t>(request.traffic)];
   }
   Lane& program() noexcept { return by_traffic_[static_cast<std::size_t>(Traffic::kProgram)]; }
+  /// How many of the program's calls may be in flight, once they exceed Lane::limit.
+  std::size_t program_capacity();
   bool has_room(const Lane& lane);
-  /// Whether an extra call should open a new connection. Only a refused one shows that other programs on the
-  /// host are running out of connections.
-  bool tests_limit(Duration now);
+  void open_spare();
+  /// Now and then opens a connection: only a refused one shows that other programs on the host are running
+  /// out of them.
+  void test_limit(Duration now);
+  /// Whether calls beyond Lane::limit may have caused a refusal that has just arrived.
+  bool explains_refusal();
   void note_refusal();
   /// Leaves the connections to the agent in use, except those with a request.
   void disconnect();
@@ -163,6 +173,8 @@ class Connections {
   Multiplexer multiplexer_;
   CallWindow window_;
   Duration next_limit_test_{};
+  Duration explained_until_{};
+  bool peer_keeps_alive_ = true;  // as of the last spare connection
   http1::BufferPool buffers_;
   std::size_t current_ = 0;  // the URL that was reached last
   std::array<Lane, static_cast<std::size_t>(Traffic::kProbe) + 1> by_traffic_;
@@ -173,7 +185,8 @@ class Connections {
   std::list<Bound> bound_;
   UniqueFunction<void()> idle_closed_;
   std::unique_ptr<env::Timer> turns_;
-  std::unique_ptr<env::Timer> trimmer_;  // null unless it is running
+  std::unique_ptr<env::Timer> trimmer_;        // null unless it is running
+  std::list<std::unique_ptr<Ticket>> spares_;  // the probes in flight
 };
 
 }  // namespace discovery::remote

@@ -64,14 +64,14 @@ Link::~Link() {
 std::unique_ptr<Link::Ticket> Link::send(Request request, const std::string& token, Done done) {
   const std::string& shown = token.empty() ? options_.token : token;
   if (!shown.empty()) request.message.headers.add("X-Consul-Token", shown);
-  return connections_.send(std::move(request),
-                           [this, alive = lifetime_.token(), done = std::move(done)](Ending ending) mutable {
-                             const Status failure = ending.response.status();
-                             const bool sent = ending.sent;
-                             const bool interrupted = ending.interrupted;
-                             done(std::move(ending));
-                             if (!interrupted && !alive.expired()) note(failure, sent);
-                           });
+  return connections_.send(
+      std::move(request), [this, alive = lifetime_.token(), done = std::move(done)](Ending&& ending) mutable {
+        const Status failure = ending.response.status();
+        const bool sent = ending.sent;
+        const bool interrupted = ending.interrupted;
+        done(std::move(ending));
+        if (!interrupted && !alive.expired()) note(failure, sent);
+      });
 }
 
 void Link::call(Request request, const Call& call, Done done) {
@@ -83,12 +83,12 @@ void Link::call(Request request, const Call& call, Done done) {
   changing_ += changes ? 1 : 0;
   Calling& calling = *calls_.emplace(id, std::make_unique<Calling>(std::move(done), changes)).first->second;
   calling.ticket =
-      send(std::move(request), call.token, [this, id](Ending ending) { finish(id, std::move(ending)); });
+      send(std::move(request), call.token, [this, id](Ending&& ending) { finish(id, std::move(ending)); });
   if (call.stop.stop_possible())
     calling.on_stop.emplace(call.stop, Calling::Cancel{&env_, this, lifetime_.token(), id});
 }
 
-void Link::finish(std::uint64_t id, Ending ending) {
+void Link::finish(std::uint64_t id, Ending&& ending) {
   const auto found = calls_.find(id);
   if (found == calls_.end()) return;
   const std::unique_ptr<Calling> calling = std::move(found->second);
@@ -156,6 +156,9 @@ void Link::note(const Status& failure, bool sent) {
   }
   const Code code = failure.code();
   if (code != Code::kUnavailable && code != Code::kDeadlineExceeded) return;
+  // Without a watch, nothing else would move the calls away from an agent that hangs.
+  if (code == Code::kDeadlineExceeded && !watched() && options_.urls.size() > 1 && !pulse_)
+    return send_pulse();
   // A caller's impatience proves nothing, nor does one connection of several.
   if (sent || code == Code::kDeadlineExceeded || connections_.waiting() > 0) return suspect();
   go_down(failure);
@@ -204,11 +207,7 @@ void Link::on_pulse_time() {
 }
 
 void Link::send_pulse() {
-  Request request;
-  // Any response will do, and no agent asks a server for this one. Consul answers 404.
-  request.message.target = "/v1/status/ready";
-  request.timeout = options_.limits.pulse_timeout;
-  request.traffic = Traffic::kProbe;
+  Request request = probe(Traffic::kProbe, options_.limits.pulse_timeout);
   pulse_ = connections_.send(std::move(request), [this](const Ending& ending) { on_pulse(ending); });
 }
 
@@ -220,9 +219,8 @@ void Link::on_pulse(const Ending& ending) {
   }
   heard_at_ = env_.clock().monotonic();
   tracker_.note({});
-  if (state_ == State::kUp)
-    return arm_pulse(options_.limits.pulse + env_.random().below(options_.limits.pulse / 4));
-  come_up();
+  if (state_ != State::kUp) return come_up();
+  if (watched()) arm_pulse(options_.limits.pulse + env_.random().below(options_.limits.pulse / 4));
 }
 
 }  // namespace discovery::remote

@@ -87,7 +87,7 @@ class Link {
   void on_pulse_time();
   void send_pulse();
   void on_pulse(const Ending& ending);
-  void finish(std::uint64_t id, Ending ending);
+  void finish(std::uint64_t id, Ending&& ending);
   void tell_if_settled();
   void cancel(std::uint64_t id);
   template <class Tell>

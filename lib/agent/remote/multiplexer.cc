@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "lib/foundation/base/backoff.h"
-#include "lib/foundation/base/strings.h"
+#include "lib/net/http1/header_fields.h"
 #include "lib/net/http1/server_state.h"
 #include "lib/net/http2/client.h"
 
@@ -30,20 +30,16 @@ http2::Request to_http2(const http1::ClientRequest& request, const ServerUrl& ur
                            .authority = url.authority,
                            .path = url.prefix + request.target,
                            .body = request.body};
-  for (std::string_view rest = request.headers.lines(); !rest.empty();) {
-    const std::string_view line = rest.substr(0, rest.find('\r'));
-    rest.remove_prefix(line.size() + 2);
-    const std::size_t colon = line.find(':');  // nghttp2 converts names to lower case
-    converted.fields.push_back(
-        {std::string(line.substr(0, colon)), std::string(base::trim(line.substr(colon + 1)))});
-  }
+  http1::for_each_field(request.headers, [&](std::string_view name, std::string_view value) {
+    converted.fields.push_back({std::string(name), std::string(value)});  // nghttp2 lowers the name
+  });
   // Consul checks its size limits against this field.
   if (!request.body.empty())
     converted.fields.push_back({"content-length", std::to_string(request.body.size())});
   return converted;
 }
 
-http1::ClientResponse to_http1(http2::Response response) {
+http1::ClientResponse to_http1(http2::Response&& response) {
   http1::ClientResponse converted{.status = response.status,
                                   .reason = std::string(http1::reason_phrase(response.status)),
                                   .body = std::move(response.body)};
@@ -144,13 +140,13 @@ std::size_t Multiplexer::capacity(Duration now) {
 }
 
 void Multiplexer::send(Stream& stream, const http1::ClientRequest& request, std::function<void()> on_sent,
-                       http1::ClientConnection::Done done) {
+                       Done done) {
   if (!connection_->unanswered_since)
     connection_->unanswered_since = connection_->used_at = env_.clock().monotonic();
   http2::Request converted = to_http2(request, *url_);
   converted.on_sent = std::move(on_sent);
   auto on_response = [&connection = *connection_,
-                      done = std::move(done)](Result<http2::Response> response) mutable {
+                      done = std::move(done)](Result<http2::Response>&& response) mutable {
     connection.unanswered_since.reset();
     if (response.ok()) return done(to_http1(*std::move(response)));
     if (response.status().code() != Code::kResourceExhausted) connection.failed = true;

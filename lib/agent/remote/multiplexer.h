@@ -18,6 +18,8 @@ class Multiplexer {
   struct Connection;
 
  public:
+  using Done = UniqueFunction<void(Result<http1::ClientResponse>&&)>;
+
   /// One request. Destroying it resets its stream, and its callbacks then never run.
   class Stream {
    public:
@@ -50,8 +52,7 @@ class Multiplexer {
 
   /// Starts `stream`. The errors and `on_sent` are those of http2::ClientConnection::ask().
   /// REQUIRES: can_carry(request), and capacity() is not 0.
-  void send(Stream& stream, const http1::ClientRequest& request, std::function<void()> on_sent,
-            http1::ClientConnection::Done done);
+  void send(Stream& stream, const http1::ClientRequest& request, std::function<void()> on_sent, Done done);
 
  private:
   void on_connected(Result<std::unique_ptr<env::Stream>> stream);

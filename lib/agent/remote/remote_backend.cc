@@ -192,7 +192,7 @@ class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
       model::TxnCommand txn;
       txn.operations.emplace_back(std::move(*kv));
       command = std::move(txn);
-      done = [done = std::move(done)](Result<model::Outcome> outcome) mutable {
+      done = [done = std::move(done)](Result<model::Outcome>&& outcome) mutable {
         done(outcome.ok() ? of_one_key(*outcome) : std::move(outcome));
       };
     }
@@ -203,7 +203,7 @@ class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
                  .repeatable = spelled->repeatable,
                  .binds_session = binds_session,
                  .traffic = traffic},
-                call, [kind = outcome_kind(command), done = std::move(done)](Ending ending) mutable {
+                call, [kind = outcome_kind(command), done = std::move(done)](const Ending& ending) mutable {
                   if (!ending.response.ok())
                     return done(failure_of(ending.response.status(), ending.sent, true));
                   done(read_outcome(kind, *ending.response));

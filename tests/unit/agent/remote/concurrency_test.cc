@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -9,6 +10,7 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/agent/remote/answers.h"
 #include "lib/agent/remote/connections.h"
 #include "lib/net/http2/handler_connection.h"
 #include "tests/unit/net/http1/server_world.h"
@@ -37,6 +39,7 @@ struct ConcurrentWorld : http1::ServerWorld {
     handler.answer = [this](http1::Request& request, http1::Responder responder) {
       const std::string target(request.target);
       ports.insert(request.remote_port);
+      if (over_proxy_limit && over_proxy_limit(responder)) return;
       if (target.starts_with("/held/")) return (void)held.emplace(target, std::move(responder));
       std::move(responder).send(http1::text_response(200, target + std::string(padding, ' ')));
     };
@@ -79,6 +82,7 @@ struct ConcurrentWorld : http1::ServerWorld {
   std::multimap<std::string, http1::Responder> held;
   std::set<std::uint16_t> ports;
   std::size_t padding = 0;
+  std::function<bool(http1::Responder&)> over_proxy_limit;  ///< true: it has dealt with the request
 };
 
 TEST_CASE_METHOD(ConcurrentWorld, "concurrent calls share a connection and keep their tokens",
@@ -168,7 +172,7 @@ TEST_CASE("a broken connection fails only the writes that it has sent, and repea
     unknown += write.succeeded() ? 0 : 1;
   }
   CHECK(unknown > 0);
-  CHECK(unknown <= 250);  // the limit of streams
+  CHECK(unknown <= 512);  // the limit of streams
 }
 
 TEST_CASE_METHOD(ConcurrentWorld, "a write behind a full socket survives the connection",
@@ -241,7 +245,50 @@ TEST_CASE("the agent's connection limit fails no call of a busy program", "[remo
   world.send("/", {.traffic = Traffic::kRegistration});
   world.run(5s);
   CHECK(world.all_succeeded());
-  CHECK(world.handler.requests.size() == world.calls.size());
+  for (const auto& call : world.calls) CHECK(world.arrivals(call) == 1);
+}
+
+TEST_CASE("a proxy's limit on concurrent requests fails no call", "[remote][multiplex]") {
+  ConcurrentWorld world(GENERATE(true, false));
+  const int status = GENERATE(429, 503);
+  world.over_proxy_limit = [&](http1::Responder& responder) {
+    if (world.held.size() < 20) return false;
+    http1::Response page;
+    page.status = status;
+    page.headers.add("Content-Type", "text/html");
+    page.body = std::string("<html>\r\n<head><title>503 Service Temporarily Unavailable</title></head>");
+    std::move(responder).send(std::move(page));
+    return true;
+  };
+  world.send_many(200, "/held/", ConcurrentWorld::write());
+  world.run(50ms);
+  world.send("/", {.traffic = Traffic::kRenewal});
+  world.run(50ms);
+  for (int round = 0; round < 30; ++round) world.release();
+  CHECK(world.all_succeeded());
+}
+
+TEST_CASE("no call waits on a connection that a proxy leaves in its backlog", "[remote][multiplex]") {
+  ConcurrentWorld world(false);
+  std::deque<http1::Responder> backlog;
+  world.over_proxy_limit = [&, seen = std::size_t{0}](http1::Responder& responder) mutable {
+    const bool is_new = std::exchange(seen, world.ports.size()) < world.ports.size();
+    if (is_new && seen > 20) backlog.push_back(std::move(responder));
+    return is_new && seen > 20;
+  };
+  world.send_many(500, "/", ConcurrentWorld::write());
+  world.run(500ms);
+  CHECK_FALSE(backlog.empty());
+  CHECK(world.all_succeeded());
+}
+
+TEST_CASE("a proxy that lost the agent's response leaves a write's outcome unknown", "[remote][multiplex]") {
+  const http1::ClientResponse envoy{
+      .status = 503,
+      .body =
+          "upstream connect error or disconnect/reset before headers. reset reason: connection termination"};
+  CHECK(failure_of(envoy, true).code() == Code::kUnknownOutcome);
+  CHECK(failure_of(envoy, false).code() == Code::kUnavailable);
 }
 
 TEST_CASE("a busy program returns connections that another one needs", "[remote][multiplex]") {

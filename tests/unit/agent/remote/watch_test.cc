@@ -196,6 +196,30 @@ TEST_CASE("the next agent of a list takes over") {
   CHECK(seen.meta().epoch == 2);
 }
 
+TEST_CASE("a program without watches leaves agents that hang") {
+  RemoteWorld it(1, true);
+  Options options = it.options();
+  std::vector<std::unique_ptr<env::Listener>> listeners;
+  std::vector<std::unique_ptr<env::Stream>> ignored;
+  for (const std::string name : {"first", "second"}) {
+    env::SimEnv& hung = it.simulation.add_env(name);
+    listeners.push_back(*hung.listen({hung.address(), 8500}, {}));
+    listeners.back()->start([&](auto stream) { ignored.push_back(std::move(stream)); });
+    options.urls.insert(options.urls.begin(), "http://" + hung.address() + ":8500");
+  }
+  it.backend = testing::connect(it.client, options);
+  model::Read read;
+  read.call.timeout = 1s;
+  bool served = false;
+  int calls = 0;
+  for (; calls < 10 && !served; ++calls) {
+    it.backend->query(model::ListNodes{}, read).then([&](const auto& answer) { served = answer.ok(); });
+    it.simulation.run_for(2s);
+  }
+  CHECK(calls > 2);
+  CHECK(served);
+}
+
 TEST_CASE("what has no index is asked again now and then") {
   RemoteWorld it(1, GENERATE(true, false));
   Seen seen;

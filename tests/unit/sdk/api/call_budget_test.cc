@@ -47,6 +47,23 @@ TEST_CASE("calls beyond the limit in flight wait, and can end unsent", "[call][b
   CHECK_FALSE(value_of(fleet, host->kv().get("late")).value->has_value());
 }
 
+TEST_CASE("max_concurrent_calls limits a remote program's calls in flight", "[call][budget]") {
+  std::size_t succeeded = 0;
+  node::Fleet fleet(1);
+  const std::size_t limit = GENERATE(0U, 2U);
+  const auto host = std::make_unique<FleetHost>(
+      fleet.world.add_env("host"),
+      AgentOptions{.mode = Mode::kRemote, .remote_urls = {"http://s1:8500"}, .max_concurrent_calls = limit});
+  fleet.world.run_for(20s);
+  fleet.world.set_link({.min_delay = 20ms, .max_delay = 20ms});
+  for (int i = 0; i < 100; ++i)
+    host->kv().put("k", "v").then([&](const Result<Index>& result) { succeeded += result.ok() ? 1 : 0; });
+  fleet.world.run_for(1s);
+  CHECK((limit == 0 ? succeeded == 100 : succeeded <= limit * (1s / 40ms)));
+  fleet.world.run_for(20s);
+  CHECK(succeeded == 100);
+}
+
 TEST_CASE("timeouts and a stop do not send all waiting writes", "[call][budget]") {
   std::map<Code, std::size_t> results;
   node::Fleet fleet(1);
