@@ -31,7 +31,6 @@ constexpr std::int64_t kMaxSigningInVault = 256;
 constexpr Duration kPrimaryWait = 5s;
 
 Status internal(std::string text) { return {Code::kInternal, std::move(text)}; }
-Status rate_limited() { return {Code::kUnavailable, std::string(kRateLimited)}; }
 std::string text_of(const Status& status) { return std::string(status.message()); }
 
 Status refuse_provider(const std::string& provider) {
@@ -136,6 +135,10 @@ model::CaConfig CertificateAuthority::config() const {
 }
 
 Status CertificateAuthority::health() const {
+  if (refusals_.is_lasting(env_.clock().monotonic()) && refusing_config_ == config().index.modify &&
+      vault_.health().ok())
+    return {Code::kUnavailable,
+            "the CA keeps refusing requests at its limit; raise CSRMaxPerSecond or CSRMaxConcurrent"};
   if (!options_.enabled || vault_.in_use()) return vault_.health();
   if (const std::string provider = config().provider; provider != model::kBuiltInProvider)
     return refuse_provider(provider);
@@ -263,19 +266,26 @@ void CertificateAuthority::admit(const JobPtr& job) {
   if (job->has_turn) return sign(job);
   const auto rules = model::read_ca_rules(state::find_authority(state_.snapshot())->config.config);
   const Duration now = env_.clock().monotonic();
-  const auto refuse = [&] { job->end(rate_limited()); };
-  if (admissions_.size() >= kMaxWaiting) return refuse();
+  if (admissions_.size() >= kMaxWaiting) return refuse(job);
   if (rules.ok() && rules->requests_per_second > 0) {
     signing_rate_.set_rate(now, rules->requests_per_second);
     const std::optional<Duration> wait = signing_rate_.reserve(now, job->until - now);
-    if (!wait) return refuse();
+    if (!wait) return refuse(job);
     job->has_turn = true;
     return *wait == Duration::zero() ? sign(job) : admit_later(job, now + *wait);
   }
   if (!rules.ok() || rules->concurrent_requests == 0 || *signing_ < rules->concurrent_requests)
     return sign(job);
-  if (now + kLookAgain > job->until) return refuse();
+  if (now + kLookAgain > job->until) return refuse(job);
   admit_later(job, now + kLookAgain);
+}
+
+void CertificateAuthority::refuse(const JobPtr& job) {
+  const Index config = state::find_authority(state_.snapshot())->config.index.modify;
+  if (std::exchange(refusing_config_, config) != config) refusals_ = {};
+  refusals_.note_refusal(env_.clock().monotonic());
+  job->end(
+      Status(Code::kUnavailable, "Rate limit reached, try again later"));  // Consul's agents match this text
 }
 
 void CertificateAuthority::admit_later(JobPtr job, Duration at) {
@@ -346,7 +356,7 @@ void CertificateAuthority::sign(const JobPtr& job) {
 }
 
 void CertificateAuthority::sign_with_vault(const JobPtr& job) {
-  if (*signing_ > kMaxSigningInVault) return job->end(rate_limited());
+  if (*signing_ > kMaxSigningInVault) return refuse(job);
   LeafOrder order;
   order.request = job->asked.request;
   order.trust_domain = state::find_authority(state_.snapshot())->trust_domain();
@@ -361,6 +371,7 @@ void CertificateAuthority::sign_with_vault(const JobPtr& job) {
 }
 
 void CertificateAuthority::deliver(const JobPtr& job, std::string certificate) {
+  refusals_.note_signature();
   propose(job, {.verb = Verb::kIncrementLeafIndex},
           [job, certificate = std::move(certificate)](model::Outcome outcome) {
             outcome.details = std::make_shared<const model::SharedAnswer>(model::Names{certificate});

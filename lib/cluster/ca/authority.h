@@ -13,6 +13,7 @@
 #include <discovery/status.h>
 
 #include "lib/cluster/ca/certificates.h"
+#include "lib/cluster/ca/refusals.h"
 #include "lib/cluster/ca/vault_authority.h"
 #include "lib/cluster/state/store.h"
 #include "lib/foundation/base/rate_limiter.h"
@@ -97,6 +98,7 @@ class CertificateAuthority {
   void propose(JobPtr job, Change change, Next next);
 
   void admit(const JobPtr& job);
+  void refuse(const JobPtr& job);
   void admit_later(JobPtr job, Duration at);
   void arm_admissions();
   void sign(const JobPtr& job);
@@ -124,10 +126,12 @@ class CertificateAuthority {
   std::vector<Done> waiting_;                   ///< for the first root
   std::multimap<Duration, JobPtr> admissions_;  ///< by when it is their turn
   base::RateLimiter signing_rate_{0, 1};        ///< the rate comes from the configuration
-  tls::LoadedIssuerPtr issuer_;                 ///< the root that has signed last, with its key
-  std::string issuer_root_;                     ///< its id and that of the signing key
-  Status issuer_failure_;                       ///< why that root could not sign
-  Status first_root_failure_;                   ///< with the present configuration
+  RefusalSeries refusals_;
+  Index refusing_config_ = 0;    ///< the configuration that `refusals_` is about
+  tls::LoadedIssuerPtr issuer_;  ///< the root that has signed last, with its key
+  std::string issuer_root_;      ///< its id and that of the signing key
+  Status issuer_failure_;        ///< why that root could not sign
+  Status first_root_failure_;    ///< with the present configuration
   const std::shared_ptr<UnderWay> signing_ = std::make_shared<UnderWay>(0);
   const std::shared_ptr<UnderWay> reconfiguring_ = std::make_shared<UnderWay>(0);  ///< at most one
   std::unique_ptr<env::Workers> root_workers_, leaf_workers_;  ///< null until they are needed

@@ -1,12 +1,10 @@
 #include "lib/cluster/ca/leaves.h"
 
 #include <algorithm>
-#include <optional>
 #include <utility>
 #include <variant>
 
 #include "lib/cluster/ca/certificates.h"
-#include "lib/cluster/ca/settings.h"
 #include "lib/model/mesh/authority.h"
 #include "lib/model/mesh/spiffe.h"
 #include "lib/net/tls/certificate.h"
@@ -28,13 +26,6 @@ constexpr Duration kDrift = 1min;
 
 /// So many certificates are asked for at a time.
 constexpr std::size_t kMaxFetching = 1024;
-
-/// A refusal by the CA's limits counts for longer than the pause before a retry.
-constexpr Duration kRefusalMemory = Leaves::kSpread + 15s;
-
-/// Refusals are reported after this long. Renewals get more time, because a root rotation in a large mesh
-/// exceeds the limits for minutes.
-constexpr Duration kRefusalGrace = 1min, kRenewalRefusalGrace = 10min;
 
 const model::Authority* authority_in(const Result<model::Answer>& answer) {
   if (!answer.ok()) return nullptr;
@@ -72,9 +63,6 @@ struct Leaves::Entry {
   Duration renew_at{};
   Duration ends_at{};
   Duration used_at{};
-  Duration refused_until{};  ///< it counts as refused by the CA's limits
-  /// The start of the series of refused requests that cannot wait, if its latest refusal was one of them.
-  std::optional<Duration> urgent_since{};
   bool fetching = false;
   bool root_moved = false;       ///< renew_at regards it already
   std::vector<Waiter> askers{};  ///< wait for what is being fetched, or why it cannot be
@@ -267,7 +255,6 @@ void Leaves::take(Fetch& fetch) {
   Entry& entry = *entries_.find(fetch.key)->second;
   const Duration now = env_.clock().monotonic();
   entry.fetching = entry.root_moved = false;
-  entry.refused_until = {};
   entry.signed_at = now;
   entry.ends_at = now + fetch.lifetime - kDrift;
   constexpr int kEarliest = 60;  // percent of its life
@@ -286,7 +273,6 @@ void Leaves::take(Fetch& fetch) {
 void Leaves::fail(Entry& entry, const Status& status) {
   const Duration now = env_.clock().monotonic();
   entry.fetching = false;
-  if (status.message().ends_with(kRateLimited)) note_refusal(entry);
   if (subject_ == Subject::kServer) {
     // The caller retries with the current server token, which a restore or a new Consul leader replaces.
     end(std::exchange(entry.parked, {}), status);
@@ -297,37 +283,6 @@ void Leaves::fail(Entry& entry, const Status& status) {
   const bool valid = entry.leaf && now < entry.ends_at;
   end(std::exchange(entry.askers, {}),
       valid ? Result<model::LeafAnswer>(model::LeafAnswer{entry.leaf, false, {}}) : status);
-}
-
-void Leaves::note_refusal(Entry& entry) {
-  const Duration now = env_.clock().monotonic();
-  if (now >= entry.refused_until && !has_refused_entry()) {
-    refused_since_ = now;
-    starved_ = false;
-  }
-  const auto is_urgent = [now](const Entry& each) { return each.urgent_since && now < each.refused_until; };
-  if (entry.leaf && now + kRenewalRefusalGrace < entry.ends_at) {
-    entry.urgent_since.reset();
-  } else if (!is_urgent(entry)) {
-    const auto other =
-        std::ranges::find_if(entries_, [&](const auto& kept) { return is_urgent(*kept.second); });
-    entry.urgent_since = other != entries_.end() ? other->second->urgent_since : now;
-  }
-  entry.refused_until = now + kRefusalMemory;
-  if (now - refused_since_ >= kRenewalRefusalGrace || now - entry.urgent_since.value_or(now) >= kRefusalGrace)
-    starved_ = true;
-}
-
-bool Leaves::has_refused_entry() const {
-  const Duration now = env_.clock().monotonic();
-  return std::ranges::any_of(entries_, [now](const auto& kept) { return now < kept.second->refused_until; });
-}
-
-Status Leaves::health() const {
-  if (!starved_ || !has_refused_entry()) return {};
-  return {
-      Code::kUnavailable,
-      "the CA keeps refusing this agent's requests at its limit; raise CSRMaxPerSecond or CSRMaxConcurrent"};
 }
 
 /// Only those who wait are of interest here; who comes anew looks for himself.

@@ -14,7 +14,6 @@
 #include <discovery/types.h>
 
 #include "lib/foundation/base/lifetime.h"
-#include "lib/foundation/env/background_task.h"
 #include "lib/foundation/env/env.h"
 #include "lib/model/answer.h"
 #include "lib/model/backend.h"
@@ -75,9 +74,6 @@ class Leaves final : public model::LeafSource, private model::Sink {
   void sign(const std::shared_ptr<Fetch>& fetch);
   void take(Fetch& fetch);
   void fail(Entry& entry, const Status& status);
-  void note_refusal(Entry& entry);
-  bool has_refused_entry() const;
-  Status health() const;
   void arm(Entry& entry);
   void on_timer(Entry& entry);
   void rest();
@@ -94,9 +90,6 @@ class Leaves final : public model::LeafSource, private model::Sink {
   Duration next_sweep_{};
   std::unique_ptr<env::Workers> workers_;
   std::unique_ptr<model::WatchHandle> roots_;  ///< while somebody waits for a certificate
-  Duration refused_since_{};  ///< the start of the latest series of refusals by the CA's limits
-  bool starved_ = false;      ///< that series is more than a burst
-  env::BackgroundTask task_{env_, "ca", [this] { return health(); }};
 };
 
 }  // namespace discovery::mesh

@@ -3,14 +3,9 @@
 /// \file
 /// The CA's initial configuration, and warnings about settings without effect. Threads: the loop's.
 
-#include <string_view>
-
 #include "lib/cluster/ca/authority.h"
 
 namespace discovery::mesh {
-
-/// Consul's text for a request over CSRMaxPerSecond or CSRMaxConcurrent.
-inline constexpr std::string_view kRateLimited = "Rate limit reached, try again later";
 
 /// What the agent's files configure. It applies until a configuration is stored.
 model::CaConfig initial_config(const CertificateAuthority::Options& options);

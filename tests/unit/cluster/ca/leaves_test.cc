@@ -16,10 +16,11 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
+#include "lib/cluster/ca/refusals.h"
+#include "lib/cluster/server/leader/leader.h"
 #include "lib/cluster/server/log/memory_log.h"
 #include "lib/cluster/server/server.h"
 #include "lib/foundation/codec/json_writer.h"
-#include "lib/foundation/env/background_task.h"
 #include "lib/foundation/sim/sim_env.h"
 #include "lib/model/mesh/authority.h"
 #include "lib/model/mesh/leaf.h"
@@ -319,7 +320,7 @@ TEST_CASE("lasting refusals by the signing rate are a background failure", "[mes
   const auto limit = [&](const std::string& rate) {
     REQUIRE(world.configure(R"({"IntermediateCertTTL":"8760h","CSRMaxPerSecond":)" + rate + "}").ok());
   };
-  const auto health = [&] { return env::TaskRegister::status(world.machine, "ca"); };
+  const auto health = [&] { return world.server->leader()->ca_health(); };
   const auto keep_asking = [&](const std::string& service, Duration time) {
     for (; time > 0s; time -= 10s) {
       (void)world.ask(service);
@@ -338,7 +339,7 @@ TEST_CASE("lasting refusals by the signing rate are a background failure", "[mes
       world.simulation.run_for(30s);
     }
   }
-  SECTION("until nobody asks, or the certificate is signed") {
+  SECTION("until nobody asks, or the limit is raised") {
     keep_asking("web", 80s);
     CHECK_THAT(health().message(), Catch::Contains("CSRMaxPerSecond"));
     world.simulation.run_for(1min);
@@ -348,25 +349,16 @@ TEST_CASE("lasting refusals by the signing rate are a background failure", "[mes
     keep_asking("web", 70s);
     CHECK_FALSE(health().ok());
     limit("0");
-    world.leaf("other");
-    CHECK_FALSE(health().ok());
-    world.leaf("web");
     CHECK(health().ok());
   }
-  SECTION("refused renewals do not shorten a new service's time") {
-    world.simulation.run_for(66h);
-    keep_asking("first", 3min);
-    keep_asking("web", 30s);
-    CHECK(health().ok());
-    keep_asking("api", 50s);
-    CHECK_FALSE(health().ok());
-  }
-  SECTION("a renewal has more time") {
-    world.simulation.run_for(66h);
-    keep_asking("first", 9min);
-    CHECK(health().ok());
-    keep_asking("first", 2min);
-    CHECK_FALSE(health().ok());
+}
+
+TEST_CASE("a CA that signs at its full rate has time for a root rotation", "[mesh]") {
+  RefusalSeries series;
+  for (Duration now = 1h; now < 1h + 11min; now += 1s) {
+    for (int i = 0; i < 500; ++i) series.note_refusal(now);
+    for (int i = 0; i < 50; ++i) series.note_signature();
+    REQUIRE(series.is_lasting(now) == (now >= 1h + 10min));
   }
 }
 
