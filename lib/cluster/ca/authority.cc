@@ -15,6 +15,7 @@
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/random.h"
 #include "lib/foundation/hcl/hcl.h"
+#include "lib/model/errors.h"
 #include "lib/model/mesh/authority.h"
 
 namespace discovery::mesh {
@@ -73,9 +74,9 @@ std::optional<model::Labels> state_in(const codec::Opaque& config) {
 }  // namespace
 
 struct CertificateAuthority::Job {
-  Job(Change change, Async<model::Outcome>::Callback callback)
-      : asked(std::move(change)), done(std::move(callback)) {}
-  ~Job() { end(Status(Code::kCancelled, "the server is stopping")); }
+  Job(Change change, Async<model::Outcome>::Callback callback, std::shared_ptr<const Status> if_dropped)
+      : asked(std::move(change)), done(std::move(callback)), interruption(std::move(if_dropped)) {}
+  ~Job() { end(*interruption); }
   Job(const Job&) = delete;
   Job& operator=(const Job&) = delete;
 
@@ -91,6 +92,7 @@ struct CertificateAuthority::Job {
 
   Change asked;
   Async<model::Outcome>::Callback done;
+  std::shared_ptr<const Status> interruption;
   std::shared_ptr<UnderWay> under_way;
   Duration until{};       ///< it may wait so long for its turn
   bool has_turn = false;  ///< it has only to wait for it
@@ -152,7 +154,7 @@ CertificateAuthority::~CertificateAuthority() {
   root_workers_.reset();
   leaf_workers_.reset();
   admissions_.clear();
-  finish({Code::kCancelled, "the server is stopping"});
+  finish(interruption_->code() == Code::kCancelled ? *interruption_ : model::no_leader());
 }
 
 void CertificateAuthority::await(Done done) {
@@ -232,7 +234,7 @@ void CertificateAuthority::finish(const Status& status) {
 Async<model::Outcome> CertificateAuthority::carry_out(Change change) {
   return Async<model::Outcome>::pending(
       [this, change = std::make_unique<Change>(std::move(change))](auto done) mutable {
-        auto job = std::make_shared<Job>(std::move(*change), std::move(done));
+        auto job = std::make_shared<Job>(std::move(*change), std::move(done), interruption_);
         // The initial configuration may be the reason why there is no root.
         if (job->asked.verb == Verb::kConfigure && vault_.in_use()) return configure(job);
         await([this, job = job](const Status& there) {

@@ -52,7 +52,7 @@ class CertificateAuthority {
 
   /// `state` outlives it.
   CertificateAuthority(env::Env& env, const state::Store& state, Options options, Propose propose);
-  /// Whoever waits gets kCancelled.
+  /// Whoever waits gets kCancelled, unless set_end_cause() was called.
   ~CertificateAuthority();
   CertificateAuthority(const CertificateAuthority&) = delete;
   CertificateAuthority& operator=(const CertificateAuthority&) = delete;
@@ -72,6 +72,10 @@ class CertificateAuthority {
   /// if the state of a provider was to be changed, kUnavailable over the limit of certificates, kInternal for
   /// all else that is wrong.
   Async<model::Outcome> carry_out(Change change);
+
+  /// Call before the destructor if the server goes on. Changes under way then end with kUnknownOutcome and
+  /// this text, and whoever waits for the first root with model::no_leader().
+  void set_end_cause(std::string cause) { *interruption_ = {Code::kUnknownOutcome, std::move(cause)}; }
 
   /// Why it cannot initialize or sign, or will not for long. A caller's mistake does not count. Does not
   /// block.
@@ -123,6 +127,9 @@ class CertificateAuthority {
   const state::Store& state_;
   const Options options_;
   const Propose propose_;
+  /// The result of jobs that do not finish, which may outlive this.
+  const std::shared_ptr<Status> interruption_ =
+      std::make_shared<Status>(Code::kCancelled, "the server is stopping");
   std::vector<Done> waiting_;                   ///< for the first root
   std::multimap<Duration, JobPtr> admissions_;  ///< by when it is their turn
   base::RateLimiter signing_rate_{0, 1};        ///< the rate comes from the configuration

@@ -229,6 +229,9 @@ void Server::lead(bool leads) {
   if (leads != (leader_ != nullptr))
     env_.log().write(Level::kInfo, "agent.server",
                      leads ? "cluster leadership acquired" : "cluster leadership lost");
+  if (leader_)
+    leader_->authority().set_end_cause(leads ? "a snapshot was restored before the CA finished the request"
+                                             : "leadership lost before the CA finished the request");
   leader_.reset();
   delays_.lead(leads && unreadable_.ok());
   if (!leads || !unreadable_.ok()) {
