@@ -5,6 +5,7 @@ methods and gRPC services, at a server and a client agent with capped memory and
     tests/e2e/admission.py [SCENARIO...]
 """
 
+import concurrent.futures
 import contextlib
 import itertools
 import json
@@ -17,7 +18,9 @@ import signal
 import socket
 import struct
 import sys
+import threading
 import time
+import uuid
 
 from closed_doors import STRANGER, routes
 from harness.agent import DAEMON
@@ -558,6 +561,41 @@ def client_rate():
         eventually("the agent's own sync", lambda: call(SERVER, "health/service/web?passing") == [])
 
 
+def invented_tokens():
+    server = start(SERVER)
+    tokens = [call(SERVER, "acl/token", {"Policies": [{"Name": "global-management"}]})["SecretID"] for _ in range(21)]
+    start(CLIENT, "-hcl=limits { rpc_rate = 100 rpc_max_burst = 100 }")
+    limited, done = threading.Event(), threading.Event()
+
+    def flood(waits):
+        deadline = time.monotonic() + PATIENCE
+        while not done.is_set() and time.monotonic() < deadline:
+            with Crowd() as crowd:
+                lines = [crowd.ask(CLIENT, uuid.uuid4(), "/v1/kv/x", method) for method in ("GET", "PUT") * 50]
+                if waits and b" 429 " in b"".join(read_until(line, b"\n") for line in lines):
+                    limited.set()
+
+    with step("new tokens are served during a flood of invented ones"), concurrent.futures.ThreadPoolExecutor() as pool:
+        floods = [pool.submit(flood, waits) for waits in (True, False)]
+        expect("the limit", limited.wait(PATIENCE))
+        statuses = []
+        for method, path in [("GET", "kv/x"), ("PUT", "kv/y"), ("GET", "agent/self"), ("GET", "catalog/nodes")] * 5:
+            statuses.append(attempt(CLIENT, method, f"/v1/{path}?token={tokens.pop()}").status)
+            time.sleep(0.1)  # within the rate of valid tokens
+        done.set()
+        for each in floods:
+            each.result()
+        expect("their first calls", statuses, [200] * 20)
+    with step("large calls that wait keep no small one out"), Crowd() as crowd:
+        server.send_signal(signal.SIGSTOP)
+        for _ in range(300):
+            head = f"PUT /v1/kv/x?token={uuid.uuid4()} HTTP/1.1\r\nHost: a\r\nContent-Length: 200000\r\n\r\n"
+            crowd.send(CLIENT, 8500, head.encode() + bytes(200_000))
+        small = crowd.ask(CLIENT, tokens.pop(), "/v1/kv/x")
+        server.send_signal(signal.SIGCONT)
+        expect("the status", read_until(small, b"\n").split()[1], b"200")
+
+
 def own_calls():
     start(SERVER)
     owner = call(SERVER, "acl/token", {"ServiceIdentities": [{"ServiceName": "web"}]})["SecretID"]
@@ -628,7 +666,8 @@ def disk():
 
 SCENARIOS = {one.__name__: one for one in (http_routes, streams, rpc_methods, grpc_services, open_files, shared_address,
                                            server_port, logins, process_monitors, http_memory, rpc_buffers, default_allow,
-                                           other_files, former_server, client_rate, own_calls, rates, refusals, disk)}
+                                           other_files, former_server, client_rate, invented_tokens, own_calls, rates,
+                                           refusals, disk)}
 
 
 def play(name):

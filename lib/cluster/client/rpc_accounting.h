@@ -1,9 +1,12 @@
 #pragma once
 
+#include <cstddef>
+#include <deque>
 #include <functional>
 #include <string>
 #include <unordered_map>
 #include <utility>
+#include <vector>
 
 #include "lib/cluster/rpc/client.h"
 #include "lib/foundation/base/rate_limiter.h"
@@ -13,8 +16,13 @@ namespace discovery::client {
 
 /// Counts a client agent's RPCs and enforces `limits.rpc_rate`.
 ///
-/// All calls draw on one bucket. With ACLs, four classes of callers may overdraw it, each at its own
-/// fraction of the rate. So the total rate holds, and no class starves another. Threads: the loop's.
+/// All calls draw on one bucket. With ACLs, three classes of callers may overdraw it, each at its own
+/// fraction of the rate. So the total rate holds, and no class starves another.
+///
+/// Only a server can tell a new token from an invented one, and invented ones would use up any rate. So a
+/// call over the limit waits for its unknown token to be verified, a few at a time and in order of arrival.
+///
+/// Threads: the loop's.
 class RpcAccounting {
  public:
   /// What the agent knows of a token without asking a server.
@@ -33,13 +41,28 @@ class RpcAccounting {
   void set_limit(double rate, int burst);
   /// Returns `options` for a client that reports here. This must outlive that client.
   rpc::Client::Options attach(rpc::Client::Options options);
+  /// Names that client, which verifies tokens from now on.
+  void verify_with(model::Backend& servers) { servers_ = &servers; }
 
  private:
   /// When the verdict on each token expires.
   using Verdicts = std::unordered_map<std::string, Duration>;
 
-  Status admit(const Call& call);
+  struct Waiter {
+    Call call;
+    std::size_t large_bytes = 0;
+    Async<Unit>::Callback done;
+  };
+
+  Async<Unit> admit(const Call& call, std::size_t bytes);
+  bool try_admit(const Call& call);
+  Status refuse();
   bool may_overdraw(const Call& call, Duration now);
+  bool is_in(const Verdicts& verdicts, const std::string& token) const;
+  bool is_unknown(const std::string& token) const;
+  void enqueue(Waiter waiter);
+  void start_verifications();
+  void finish_verification(const std::string& token, const Result<model::Answer>& answer);
   void remember(const std::string& token, bool valid);
 
   metrics::Registry& registry_;
@@ -49,9 +72,12 @@ class RpcAccounting {
   metrics::Series* const exceeded_ = registry_.declare(metrics::Kind::kCounter, "client.rpc.exceeded");
   bool limited_ = false;
   base::RateLimiter limiter_;
-  base::RateLimiter agent_overdraft_, lookup_overdraft_, accepted_lookup_overdraft_, accepted_overdraft_,
-      unverified_overdraft_;
+  base::RateLimiter agent_overdraft_, lookup_overdraft_, accepted_overdraft_;
   Verdicts accepted_, rejected_;  // apart, so that invented tokens displace no valid one
+  model::Backend* servers_ = nullptr;
+  std::unordered_map<std::string, std::vector<Waiter>> waiters_;  // by token, queued or being verified
+  std::deque<std::string> queue_;
+  std::size_t waiting_calls_ = 0, large_bytes_ = 0;
 };
 
 }  // namespace discovery::client

@@ -155,6 +155,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
       return !unreachable_until_.contains(address);
     });
     for (auto& [number, calling] : calls_) {
+      if (!calling.admitted) continue;
       const bool astray = calling.ticket && !is_server(calling.server);
       if (astray && calling.request.writes) {
         timer_of(calling).start(kLastWord, [this, number = number] { finish(number, unanswered()); });
@@ -172,8 +173,6 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
 
   void call(Request request, const Call& how, Done done) {
     if (over_) return done({gone()});
-    if (Status refused = options_.admit ? options_.admit(how) : Status(); !refused.ok())
-      return done({std::move(refused)});
     const std::uint64_t number = ++last_number_;
     Calling& calling = calls_[number];
     calling.request = std::move(request);
@@ -183,6 +182,8 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
                           ? calling.request.waits + calling.request.waits / 16 + kGrace
                           : options_.timeout;
     start_clock(calling);
+    // Retries would hold up the verifications behind it.
+    if (model::has_origin(how, model::CallOrigin::kAdmission)) calling.hold_until = calling.asked;
     calling.done = std::make_shared<Done>(std::move(done));
     if (how.stop.stop_possible()) {
       calling.stop.emplace(how.stop, [weak = weak_from_this(), env = &env_, number] {
@@ -193,7 +194,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
         });
       });
     }
-    begin(number);
+    options_.admit ? await_admission(number, how) : begin(number);
   }
 
   /// An older server would drop unknown fields of a command silently, so it is asked for its level first.
@@ -461,6 +462,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     Duration asked{};  ///< when it went to `server`
     std::string server{};
     bool shortcut = false;  ///< `server` is asked because he leads
+    bool admitted = true;
     std::uint64_t retries = 0;
     std::shared_ptr<Done> done{};
     std::unique_ptr<env::Timer> timer{};
@@ -482,6 +484,24 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     calling.asked = env_.clock().monotonic();
     calling.until = calling.asked + calling.timeout;
     calling.hold_until = calling.asked + options_.hold;
+  }
+
+  void await_admission(std::uint64_t number, const Call& how) {
+    Calling& calling = calls_.at(number);
+    calling.admitted = false;
+    Async<Unit> admission = options_.admit(how, calling.request.arguments.size());
+    if (!admission.ready()) {
+      timer_of(calling).start(calling.timeout, [this, number] {
+        finish(number, {Status(Code::kResourceExhausted, "RPC rate limit exceeded")});
+      });
+    }
+    admission.then([weak = weak_from_this(), number](const Result<Unit>& result) {
+      const auto self = weak.lock();
+      if (!self || self->over_ || !self->calls_.contains(number)) return;
+      if (!result.ok()) return self->finish(number, {result.status()});
+      self->calls_.at(number).admitted = true;
+      self->begin(number);
+    });
   }
 
   void begin(std::uint64_t number) {
@@ -649,7 +669,8 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
 
   void finish(std::uint64_t number, Ending ending) {
     ending.again = 0;
-    if (options_.on_failure && !ending.reply.ok() && ending.reply.status().code() != Code::kCancelled)
+    if (options_.on_failure && !ending.reply.ok() && calls_.at(number).admitted &&
+        ending.reply.status().code() != Code::kCancelled)
       options_.on_failure();
     const auto at = calls_.find(number);
     auto ended = calls_.extract(at);

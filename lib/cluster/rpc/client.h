@@ -51,8 +51,9 @@ class Client final : public model::Backend {
     /// servers tell who he is. If he fails or takes more than a second they go the usual way, and for a
     /// minute all others do.
     bool asks_leader = false;
-    /// Called before each call, which fails with a status that is not ok.
-    std::function<Status(const Call& call)> admit{};
+    /// Called before each call, with the size of its arguments. The call waits for the result, on the loop,
+    /// and fails with its error.
+    std::function<Async<Unit>(const Call& call, std::size_t bytes)> admit{};
     /// Called for each response that shows whether the call's token is valid.
     std::function<void(const std::string& token, bool valid)> on_verdict{};
     /// Called for each admitted call that fails, unless its caller cancelled it.

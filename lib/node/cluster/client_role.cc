@@ -24,6 +24,7 @@ class ClientRole final : public Role {
  public:
   explicit ClientRole(Parts parts)
       : parts_(std::move(parts)), backend_(make_backend()), calls_(parts_.env, backend_->servers().rpc()) {
+    accounting_.verify_with(backend_->servers().rpc());
     apply_rpc_limit();
     if (parts_.config.auto_encrypt.tls || parts_.config.auto_config.enabled) {
       certificate_.emplace(IssuedCertificate::Parts{parts_.env, parts_.config, parts_.tls, *backend_,
