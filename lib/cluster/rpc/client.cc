@@ -44,6 +44,9 @@ constexpr Duration kLeaderPatience = std::chrono::seconds(1);
 constexpr Duration kSearchInterval = std::chrono::seconds(1);
 /// How long a server that did not respond stays behind the others in a new list.
 constexpr Duration kUnreachablePeriod = std::chrono::minutes(1);
+/// A client with this many writes per kSearchInterval prefers the leader. A cluster commits too few for many
+/// clients to do so at a time.
+constexpr unsigned kBusyWrites = 256;
 constexpr std::size_t kMaxVerifiedSnapshots = 64;
 /// Half of a server's limit of streams per connection, because it sees the end of a stream later.
 constexpr std::size_t kMaxCallsPerConnection = 8192;
@@ -109,6 +112,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     std::shared_ptr<EditReceiver> edits{};
     std::shared_ptr<std::string> responder{};  ///< if set, receives the address of each server that responds
     bool verifies_token = false;               ///< it fails with an unknown token
+    bool seeks_leader = false;                 ///< the client moves to the leader that the response names
   };
 
   Impl(env::Env& env, Options options) : env_(env), options_(std::move(options)) {
@@ -222,6 +226,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     complete(call_as);
     Request request{.method = std::string(method->name), .writes = true};
     request.verifies_token = !std::holds_alternative<model::AclCommand>(command);
+    request.seeks_leader = options_.asks_leader && call_as.datacenter == options_.datacenter && count_write();
     method->write_arguments(request.arguments, command, call_as);
     request.format.list = method->list;
     request.format.read = [method, losing = losing_of(command)](std::string_view bytes) {
@@ -521,7 +526,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     const RequestHead head{
         .method = calling.request.method,
         .repeats = calling.request.repeats,
-        .wants_leader = calling.request.for_leader && now >= leader_until_,
+        .wants_leader = calling.request.seeks_leader || (calling.request.for_leader && now >= leader_until_),
         .list = calling.request.edits ? std::optional(calling.request.edits->request()) : std::nullopt,
         .cluster = options_.cluster ? options_.cluster() : 0};
     calling.shortcut = calling.request.for_leader && !head.wants_leader && calling.server.empty() &&
@@ -568,12 +573,29 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
       std::rotate(servers_.begin(), servers_.begin() + 1, servers_.end());
   }
 
-  /// Another server is probed before it gets the calls: without a quorum, the others may be down.
+  /// Returns true once in each interval in which the client is busy.
+  bool count_write() {
+    if (const Duration now = env_.clock().monotonic(); now >= writes_until_) {
+      writes_until_ = now + kSearchInterval;
+      writes_ = 0;
+    }
+    return ++writes_ == kBusyWrites;
+  }
+
+  /// Saves a follower the forwarding, which costs more than the leader's own part of a write.
+  void seek_leader(const std::string& leader) {
+    if (leader != server() && !search_ && std::ranges::count(servers_, leader) > 0) move_if_current(leader);
+  }
+
   void search_current_server() {
     const Duration now = env_.clock().monotonic();
     if (servers_.size() < 2 || now < next_search_) return;
     next_search_ = now + kSearchInterval;
-    const std::string server = servers_[1 + searches_++ % (servers_.size() - 1)];
+    move_if_current(servers_[1 + searches_++ % (servers_.size() - 1)]);
+  }
+
+  /// A server is probed before it gets the calls: it may be down, or unreachable from here.
+  void move_if_current(const std::string& server) {
     const QueryMethod* method = method_of(probe_query());
     std::string arguments;
     method->write_arguments(arguments, probe_query(),
@@ -632,7 +654,11 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
   void on_ending(std::uint64_t number, Ending ending) {
     Calling& calling = calls_.at(number);
     if (ending.again != 0 && calling.request.repeats) return go_on(calling, std::move(ending));
-    if (!ending.leader.empty()) note_leader(ending.leader);
+    if (calling.request.seeks_leader) {
+      seek_leader(ending.leader);
+    } else if (!ending.leader.empty()) {
+      note_leader(ending.leader);
+    }
     if (ending.answered && calling.request.responder) *calling.request.responder = calling.server;
     const Code code = ending.reply.status().code();
     const bool lost = !ending.answered && !(calling.request.writes && ending.sent) &&
@@ -694,7 +720,9 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
   RecentVersions versions_{env_, kMaxRecentReceivedBytes};
   std::multimap<std::string, std::unique_ptr<ServerConnection>> connections_;
   std::map<std::string, std::unique_ptr<GrpcConnection>> grpc_connections_;
-  std::unique_ptr<ServerConnection::Ticket> search_;  ///< of search_current_server()
+  std::unique_ptr<ServerConnection::Ticket> search_;  ///< of move_if_current()
+  Duration writes_until_{};
+  unsigned writes_ = 0;
   Duration next_search_{};
   std::size_t searches_ = 0;
   std::uint64_t last_number_ = 0;

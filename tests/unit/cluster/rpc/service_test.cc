@@ -349,6 +349,30 @@ TEST_CASE("What only the leader answers is asked of him, once he is known", "[rp
   CHECK(calls.client->server() == "10.0.0.1:8400");
 }
 
+TEST_CASE("A client with many writes moves to the leader, if it can reach it", "[rpc][client]") {
+  WithFollower calls;
+  const bool reachable = GENERATE(true, false);
+  std::vector<std::unique_ptr<env::Stream>> ignored;
+  if (!reachable)
+    calls.port.serve(Protocol::kManyCalls, [&](auto stream) { ignored.push_back(std::move(stream)); });
+  const auto write_for_three_seconds = [&](int per_second) {
+    for (int second = 0; second < 3; ++second) {
+      int succeeded = 0;
+      for (int i = 0; i < per_second; ++i) {
+        calls.client->apply(model::KvOperation{.key = "a"}, {}).then([&](const auto& outcome) {
+          succeeded += outcome.ok() ? 1 : 0;
+        });
+      }
+      calls.world.simulation.run_for(1s);
+      REQUIRE(succeeded == per_second);
+    }
+  };
+  write_for_three_seconds(100);
+  CHECK(calls.client->server() == "10.0.0.1:8400");
+  write_for_three_seconds(300);
+  CHECK(calls.client->server() == (reachable ? "10.0.0.1:8300" : "10.0.0.1:8400"));
+}
+
 TEST_CASE("A leader who is silent costs one read a second, and is tried again later", "[rpc][client]") {
   WithFollower calls;
   std::vector<std::unique_ptr<env::Stream>> ignored;
