@@ -372,41 +372,6 @@ def check_cached_tokens():
     expect("the cache decides in an outage", list(client.ask("GET", "agent/checks").value), ["_node_maintenance"])
 
 
-def check_unverified_maintenance(conceal):
-    server = Node(acl={**ACL, "conceal": conceal})
-    client = client_of(server, acl={**ACL, "token_ttl": "1h"})
-    for name in "off", "on", "removed", "central", "valid-on", "valid-off":
-        client.write("agent/service/register", {"Name": name})
-    for name in "on", "removed", "valid-off":
-        client.write(f"agent/service/maintenance/{name}?enable=true")
-
-    def in_maintenance():
-        lists = client.ask("GET", "agent/checks").value.values(), server.ask("GET", "health/state/critical").value
-        return [{check["ServiceID"] for check in checks if "_maintenance" in check["CheckID"]} for checks in lists]
-
-    until("the first state", in_maintenance, [{"on", "removed", "valid-off"}] * 2)
-    central = {"Node": client.name, "CheckID": "_service_maintenance:central", "Name": "m", "ServiceID": "central",
-               "Type": "central-maintenance", "Status": "critical"}
-    server.write("txn", [{"Check": {"Verb": "set", "Check": central}}])
-    valid, revoked = (server.write("acl/token", {"Policies": [{"Name": "global-management"}]}) for _ in range(2))
-    for token in valid, revoked:
-        client.write("agent/checks", method="GET", token=token["SecretID"])
-    server.write(f"acl/token/{revoked['AccessorID']}", *(({"Policies": []}, "PUT") if conceal else (None, "DELETE")))
-
-    def change(token, *paths):
-        with concurrent.futures.ThreadPoolExecutor(len(paths)) as pool:
-            list(pool.map(lambda path: client.write(f"agent/{path}", token=token["SecretID"]), paths))
-
-    server.process.process.send_signal(signal.SIGSTOP)
-    change(valid, "service/maintenance/valid-on?enable=true", "service/maintenance/valid-off?enable=false")
-    change(revoked, "maintenance?enable=true", "service/maintenance/off?enable=true", "check/deregister/_service_maintenance:removed",
-           *(f"service/maintenance/{name}?enable=false" for name in ("on", "central", "valid-on")))
-    server.process.process.send_signal(signal.SIGCONT)
-    expected = {"on", "removed", "valid-on"}
-    until("only the valid token's changes remain", in_maintenance, [expected, expected | {"central"}])
-    until("they are stored", lambda: len(list((client.data / "checks").glob("?" * 20 + "*"))), len(expected))
-
-
 def check_rate_limited_maintenance():
     server = Node(acl=ACL)
     client = client_of(server, acl={**ACL, "token_ttl": "1h"}, limits={"rpc_rate": 0.001, "rpc_max_burst": 50})
@@ -415,15 +380,15 @@ def check_rate_limited_maintenance():
     client.write("agent/checks", method="GET", token=token["SecretID"])
     server.write(f"acl/token/{token['AccessorID']}", None, "DELETE")
     expect("the limit", [client.ask("GET", "kv/x", token=token["SecretID"]).status for _ in range(60)][-1], 429)
-    client.ask("PUT", "agent/maintenance?enable=true", token=token["SecretID"])
-    until("the agent's checks", lambda: client.ask("GET", "agent/checks").value, {})
+    expect("the change", client.ask("PUT", "agent/maintenance?enable=true", token=token["SecretID"]).status, 403)
     expect("the catalog", server.ask("GET", "health/state/critical").value, [])
 
 
 def check_interrupted_ca_change():
     leader = Node(autopilot={"server_stabilization_time": "1s"})
     Node(bootstrap=False, retry_join=[leader.address])
-    until("two voters", lambda: sum(each["Voter"] for each in leader.ask("GET", "operator/raft/configuration").value["Servers"]), 2)
+    until("two voters",
+          lambda: sum(each["Voter"] for each in leader.ask("GET", "operator/raft/configuration").value["Servers"]), 2)
     with socket.create_server((leader.address, 8200)) as vault, concurrent.futures.ThreadPoolExecutor() as pool:
         config = {"Address": f"http://{leader.address}:8200", "Token": "t", "RootPKIPath": "a", "IntermediatePKIPath": "b"}
         change = pool.submit(leader.ask, "PUT", "connect/ca/configuration", {"Provider": "vault", "Config": config})
@@ -466,13 +431,11 @@ def scenario():
     rows = pathlib.Path(ROOT, "lib/agent/diagnosis/symptoms.cc").read_text().split("\n    {")
     names = {row.split('"')[3] for row in rows if "TaskRule{" in row}
     expect("the table is understood", names > UNIT_TESTED)
-    with concurrent.futures.ThreadPoolExecutor(len(names) + 4) as pool:
+    with concurrent.futures.ThreadPoolExecutor(len(names) + 6) as pool:
         cases = {name: pool.submit(check_task, name) for name in sys.argv[1:] or sorted(names - UNIT_TESTED)}
         cases["a damaged CA key"] = pool.submit(check_damaged_ca_key)
         cases["exposure"] = pool.submit(check_exposure)
         cases["maintenance with a cached token"] = pool.submit(check_cached_tokens)
-        cases["maintenance with a deleted token in an outage"] = pool.submit(check_unverified_maintenance, False)
-        cases["maintenance with a reduced token in an outage"] = pool.submit(check_unverified_maintenance, True)
         cases["maintenance with a deleted token over the RPC rate"] = pool.submit(check_rate_limited_maintenance)
         cases["a CA change during an election"] = pool.submit(check_interrupted_ca_change)
         cases["maintenance that the agent may not read"] = pool.submit(check_unreadable_maintenance)

@@ -126,7 +126,7 @@ Async<acl::IdentityPtr> Tokens::verify(const std::string& secret) {
   return Async<acl::IdentityPtr>::pending(
       [this, secret, may_use_cache](Async<acl::IdentityPtr>::Callback done) {
         constexpr Duration kTimeout = std::chrono::seconds(1);
-        fetch(secret, kTimeout)
+        fetch(secret, kTimeout, model::CallOrigin::kRecheck)
             .then([this, secret, may_use_cache,
                    done = std::move(done)](const Result<model::Answer>& records) mutable {
               const bool is_final = records.ok() || records.status().code() == Code::kCancelled ||
@@ -138,17 +138,14 @@ Async<acl::IdentityPtr> Tokens::verify(const std::string& secret) {
       });
 }
 
-Async<model::Answer> Tokens::fetch(const std::string& secret, Duration timeout) {
+Async<model::Answer> Tokens::fetch(const std::string& secret, Duration timeout, model::CallOrigin origin) {
   const model::GetAclRecord query{.kind = model::AclKind::kToken,
                                   .secret = secret.empty() ? std::string(model::kAnonymousSecret) : secret,
                                   .expanded = true};
   model::Read read;
   read.call.token = secret;
   read.call.timeout = timeout;
-  // Callers can have a cached token verified at any rate.
-  const Known* const known = find(secret);
-  if (known == nullptr || env_.clock().monotonic() >= known->until || known->lease->ended())
-    read.call.stop = model::origin_mark(model::CallOrigin::kTokenLookup);
+  read.call.stop = model::origin_mark(origin);
   return keepers_.query(query, read);
 }
 
@@ -163,7 +160,7 @@ void Tokens::look_up(const std::string& secret, Async<acl::IdentityPtr>::Callbac
       for (auto& waiter : all.mapped()) waiter(who);
     };
   }
-  fetch(secret, options_.patience)
+  fetch(secret, options_.patience, model::CallOrigin::kTokenLookup)
       .then([this, secret, done = std::move(done)](const Result<model::Answer>& records) mutable {
         done(take(secret, records));
       });

@@ -14,6 +14,7 @@
 #include "lib/model/acl/identity.h"
 #include "lib/model/answer.h"
 #include "lib/model/backend.h"
+#include "lib/model/call_origin.h"
 #include "lib/model/errors.h"
 
 namespace discovery::auth {
@@ -121,7 +122,7 @@ class Tokens {
     std::unique_ptr<Lease> lease{};
   };
 
-  Async<model::Answer> fetch(const std::string& secret, Duration timeout);
+  Async<model::Answer> fetch(const std::string& secret, Duration timeout, model::CallOrigin origin);
   void look_up(const std::string& secret, Async<acl::IdentityPtr>::Callback done);
   Result<acl::IdentityPtr> take(const std::string& secret, const Result<model::Answer>& records);
   acl::IdentityPtr renew(Known& known, acl::Identity identity);

@@ -40,7 +40,9 @@ rpc::Client::Options RpcAccounting::attach(rpc::Client::Options options) {
 
 Async<Unit> RpcAccounting::admit(const Call& call, std::size_t bytes) {
   registry_.add(calls_);
-  if (model::has_origin(call, model::CallOrigin::kAdmission) || try_admit(call)) return Unit{};
+  if (model::has_origin(call, model::CallOrigin::kAdmission) ||
+      model::has_origin(call, model::CallOrigin::kRecheck) || try_admit(call))
+    return Unit{};
   if (servers_ == nullptr || !is_unknown(call.token) ||
       std::max(waiting_calls_, waiters_.size()) >= kMaxWaitingCalls)
     return refuse();
