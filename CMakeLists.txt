@@ -18,12 +18,17 @@ set(builds_everything OFF)
 if(PROJECT_IS_TOP_LEVEL AND NOT DISCOVERY_CLIENT_ONLY)
   set(builds_everything ON)
 endif()
+set(builds_tests ${builds_everything})
+if(APPLE)
+  set(builds_tests OFF) # the tests and benchmarks use Linux-only calls
+endif()
 option(DISCOVERY_SHARED "Build the libraries as shared libraries" "${BUILD_SHARED_LIBS}")
-option(DISCOVERY_LINK_OPENSSL "Link OpenSSL instead of loading it when it is first needed" OFF)
+option(DISCOVERY_LINK_OPENSSL "Link OpenSSL instead of loading it when it is first needed" "${APPLE}")
+option(DISCOVERY_PLAIN_POSIX "On Linux, use the plain POSIX calls that macOS uses, in order to test them" OFF)
 option(DISCOVERY_MANAGED_DEPENDENCIES "A package manager such as vcpkg or Conan provides the dependencies" OFF)
 option(DISCOVERY_BUILD_DAEMON "Build the program discoveryd" ${builds_everything})
-option(DISCOVERY_BUILD_TESTS "Build the tests" ${builds_everything})
-option(DISCOVERY_BUILD_BENCH "Build the benchmarks" ${builds_everything})
+option(DISCOVERY_BUILD_TESTS "Build the tests" ${builds_tests})
+option(DISCOVERY_BUILD_BENCH "Build the benchmarks" ${builds_tests})
 option(DISCOVERY_BUILD_EXAMPLES "Build the examples" ${builds_everything})
 option(DISCOVERY_INSTALL "Create the rules for installing" "${PROJECT_IS_TOP_LEVEL}")
 option(DISCOVERY_PACKAGES "Create the rules for Debian packages" OFF)
@@ -45,6 +50,7 @@ foreach(part DAEMON TESTS BENCH EXAMPLES)
 endforeach()
 
 list(APPEND CMAKE_MODULE_PATH "${PROJECT_SOURCE_DIR}/cmake")
+include(DiscoveryPlatform) # the sources and link flags of the target system
 include(DiscoveryBuild) # how our own code is compiled: warnings, sanitizers, linker, precompiled headers
 include(DiscoveryDependencies) # third parties
 

@@ -54,7 +54,7 @@ if(NOT DISCOVERY_SANITIZE)
     target_compile_definitions(discovery_flags INTERFACE $<$<CONFIG:Release,RelWithDebInfo,MinSizeRel>:_FORTIFY_SOURCE=2>)
   endif()
   if(PROJECT_IS_TOP_LEVEL)
-    target_link_options(discovery_flags INTERFACE -Wl,-z,relro,-z,now,-z,noexecstack)
+    target_link_options(discovery_flags INTERFACE ${DISCOVERY_LINK_HARDENING})
   endif()
 endif()
 
@@ -91,7 +91,7 @@ endif()
 target_compile_definitions(discovery_flags INTERFACE $<$<NOT:$<CONFIG:Release,MinSizeRel>>:_GLIBCXX_ASSERTIONS>)
 
 # A fast linker, where there is one. Only for our own builds: a host decides for itself.
-if(PROJECT_IS_TOP_LEVEL)
+if(PROJECT_IS_TOP_LEVEL AND DISCOVERY_ELF)
   foreach(linker mold lld)
     check_linker_flag(CXX "-fuse-ld=${linker}" DISCOVERY_HAVE_${linker})
     if(DISCOVERY_HAVE_${linker})
@@ -99,10 +99,14 @@ if(PROJECT_IS_TOP_LEVEL)
       break()
     endif()
   endforeach()
-  target_link_options(discovery_flags INTERFACE -Wl,--as-needed)
+endif()
+
+target_link_options(discovery_flags INTERFACE ${DISCOVERY_LINK_THREAD_STACKS})
+if(PROJECT_IS_TOP_LEVEL)
+  target_link_options(discovery_flags INTERFACE ${DISCOVERY_LINK_DROP_LIBRARIES})
 
   find_program(DISCOVERY_CCACHE ccache)
-  if(DISCOVERY_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
+  if(DISCOVERY_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER AND EXISTS /proc/self/cwd)
     # These settings let every checkout share cached objects and precompiled headers. Clang records absolute paths in a
     # precompiled header, based on $PWD; with /proc/self/cwd they are valid in any checkout.
     set(CMAKE_CXX_COMPILER_LAUNCHER env "CCACHE_BASEDIR=${PROJECT_SOURCE_DIR}" CCACHE_NOHASHDIR=1

@@ -24,7 +24,7 @@ target_link_libraries(discovery_daemon INTERFACE discovery_daemon_modules)
 discovery_module_objects(node_objects node config ${daemon_modules})
 add_executable(discoveryd ${program_sources} $<TARGET_OBJECTS:discovery_daemon> ${node_objects})
 set_target_properties(discoveryd PROPERTIES RUNTIME_OUTPUT_DIRECTORY "${PROJECT_BINARY_DIR}")
-target_link_options(discoveryd PRIVATE $<$<CONFIG:Release>:LINKER:--gc-sections,--exclude-libs=ALL>)
+target_link_options(discoveryd PRIVATE $<$<CONFIG:Release>:${DISCOVERY_LINK_DROP_CODE}>)
 
 if(DISCOVERY_PORTABLE)
   include(DiscoveryPortable)
@@ -33,7 +33,8 @@ endif()
 
 # The shared libstdc++ costs an agent 1.4 MB of memory and much of its start time, and the shared C++ dependencies would
 # load it. Their archives come first on the linker's command line, so --as-needed drops the shared ones.
-if(DISCOVERY_STATIC_RUNTIME AND CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT DISCOVERY_SANITIZE AND NOT DISCOVERY_COVERAGE)
+if(DISCOVERY_STATIC_RUNTIME AND DISCOVERY_ELF AND CMAKE_BUILD_TYPE STREQUAL "Release"
+   AND NOT DISCOVERY_SANITIZE AND NOT DISCOVERY_COVERAGE)
   set(archives "")
   foreach(library deflate expat yaml leveldb snappy re2 protobuf absl_base)
     find_library(DISCOVERY_STATIC_${library} "lib${library}.a")

@@ -11,12 +11,12 @@
 #include <string>
 #include <vector>
 
-#include "daemon/agent/heap.h"
 #include "daemon/agent/run_agent.h"
 #include "daemon/cli/cli.h"
+#include "lib/foundation/os/memory.h"
 
 int main(int argc, char** argv) {
-  discovery::tune_heap();
+  discovery::os::tune_heap();
   // A peer that goes away is an error of the write to it, in TLS as well, not the end of the program.
   std::signal(SIGPIPE, SIG_IGN);
   // An inherited SIG_IGN would make the kernel discard the exit status of child processes.

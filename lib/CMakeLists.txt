@@ -4,9 +4,10 @@
 
 # --- in both libraries -------------------------------------------------------------------------------------------------
 
-discovery_module(foundation/base)
+discovery_module(foundation/os FILES ${DISCOVERY_OS_FILES})
+discovery_module(foundation/base DEPENDS os)
 discovery_module(foundation/balance DEPENDS base)
-discovery_module(foundation/env DEPENDS base)
+discovery_module(foundation/env DEPENDS base os)
 discovery_module(foundation/codec DEPENDS base)
 discovery_module(foundation/metrics DEPENDS base codec env)
 discovery_module(foundation/hcl DEPENDS base codec)
@@ -24,9 +25,9 @@ discovery_module(agent/stack BACKEND DEPENDS base env metrics model)
 discovery_module(agent/health DEPENDS base dial env http1 model tls)
 discovery_module(agent/remote BACKEND DEPENDS base codec dial env http1 http2 model tls)
 
-discovery_module(sdk/api BACKEND DEPENDS balance base dial env health http1 metrics model remote stack tls)
+discovery_module(sdk/api BACKEND DEPENDS balance base dial env health http1 metrics model os remote stack tls)
 discovery_module(sdk/recipes BACKEND DEPENDS api balance base codec env http1 model remote)
-discovery_module(sdk/resolver DEPENDS balance base env)
+discovery_module(sdk/resolver DEPENDS balance base env os)
 discovery_module(sdk/c_api DEPENDS api balance base metrics recipes resolver)
 
 discovery_module(frontend/dns NAME dns_wire FILES domain_name wire DEPENDS base)
@@ -35,13 +36,14 @@ discovery_module(sdk/backends/dns_driver BACKEND DEPENDS base dial dns_wire driv
 discovery_module(sdk/backends/file_driver BACKEND DEPENDS base driver env hcl)
 discovery_module(sdk/backends/driver_stack BACKEND DEPENDS api base codec driver env metrics model remote)
 
+target_compile_definitions(discovery_os PRIVATE ${DISCOVERY_OS_DEFINITIONS})
 target_compile_definitions(discovery_base PRIVATE DISCOVERY_VERSION="${PROJECT_VERSION}")
 
 # --- in discovery::discovery, and in discovery::client by DISCOVERY_CLIENT_BACKENDS ------------------------------------
 
 discovery_module(net/grpc DEPENDS base env http2)
 discovery_module(agent/probes BACKEND DEPENDS base codec dial env filter grpc health http1 http2 model tls)
-discovery_module(sdk/backends/etcd BACKEND DEPENDS api base codec dial driver env filter grpc health http2 model probes tls)
+discovery_module(sdk/backends/etcd BACKEND DEPENDS api base codec dial driver env filter grpc health http2 model os probes tls)
 
 discovery_module(agent/cloud NAME cloud_access FILES document endpoint entry exec_plugin kubeconfig lookup variables
                  DEPENDS base codec dial env http1 tls)
@@ -86,10 +88,10 @@ discovery_module(agent/proxycfg BACKEND DEPENDS base codec env hcl model tls)
 discovery_module(agent/diagnosis DEPENDS base model)
 discovery_module(agent/local BACKEND DEPENDS base codec dial env filter gossip hcl health http1 model probes proxycfg)
 discovery_module(agent/cloud DEPENDS base cloud_access codec dial env http1 nettle tls)
-discovery_module(agent/config BACKEND DEPENDS audit base cloud dial env filter hcl local model)
+discovery_module(agent/config BACKEND DEPENDS audit base cloud dial env filter hcl local model os)
 
-discovery_module(frontend/http BACKEND BATCH_PER_FOLDER DEPENDS audit base codec deflate env http1 metrics model)
-discovery_module(frontend/dns BACKEND DEPENDS base dns_wire env metrics model)
+discovery_module(frontend/http BACKEND BATCH_PER_FOLDER DEPENDS audit base codec deflate env http1 metrics model os)
+discovery_module(frontend/dns BACKEND DEPENDS base dns_wire env metrics model os)
 
 if(DISCOVERY_BUILD_DAEMON)
   discovery_module(frontend/envoy BACKEND DEPENDS base codec deflate hcl model proxycfg)
@@ -100,7 +102,7 @@ endif()
 discovery_module(frontend/proxy BACKEND DEPENDS balance base codec dial env hcl model proxycfg remote remote_mesh tls)
 
 discovery_module(node BACKEND DEPENDS audit auth base ca client cloud codec config diagnosis dial dns env gossip grpc hcl health http http1 http2
-                 local logfile metrics model nettle peering probes proxycfg raft rpc rules server stack tls)
+                 local logfile metrics model nettle os peering probes proxycfg raft rpc rules server stack tls)
 
 # Separate objects, so that only hosts that use the simulator link them.
 set_source_files_properties(sdk/embedded/fixture.cc sdk/embedded/sim_scheduler.cc sdk/embedded/simulation.cc

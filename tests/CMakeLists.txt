@@ -142,6 +142,9 @@ set(test_filter "")
 if(CMAKE_CROSSCOMPILING_EMULATOR)
   set(test_filter "~[seccomp]~[vfork]") # qemu-user has no seccomp, and its vfork hides exec errors from posix_spawn
 endif()
+if(NOT "linux_fast" IN_LIST DISCOVERY_OS_FILES)
+  string(APPEND test_filter "~[linux_fast]") # optimisations that plain POSIX does not have
+endif()
 
 # unit/ mirrors lib/. The folders below unit/simulation run several modules together, and become test_<folder>_simulation.
 set(layers foundation net cluster agent frontend sdk simulation)

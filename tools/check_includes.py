@@ -20,7 +20,7 @@ import sys
 import tempfile
 
 # The folders of lib/ and their modules, from the bottom up. A layer with one module has no subfolder for it.
-LAYERS = {"foundation": "base nettle deflate balance env sim codec metrics hcl filter logfile".split(),
+LAYERS = {"foundation": "os base nettle deflate balance env sim codec metrics hcl filter logfile".split(),
           "net": "tls ssl_loaded ssl_linked http1 http2 grpc dial".split(),
           "model": ["model"],
           "audit": ["audit"],
@@ -32,8 +32,8 @@ LAYERS = {"foundation": "base nettle deflate balance env sim codec metrics hcl f
 # "public" is include/discovery.
 ROOMS = ["public", *(module for modules in LAYERS.values() for module in modules), "daemon"]
 # The front ends ask through the model's interfaces and know nothing of what answers.
-RESTRICTED = {"http": {"public", "base", "deflate", "env", "http1", "codec", "metrics", "model", "audit", "http"},
-              "dns": {"public", "base", "env", "http1", "codec", "metrics", "model", "dns"},
+RESTRICTED = {"http": {"public", "os", "base", "deflate", "env", "http1", "codec", "metrics", "model", "audit", "http"},
+              "dns": {"public", "os", "base", "env", "http1", "codec", "metrics", "model", "dns"},
               "c_api": {"public", "base", "c_api"},
               # It speaks to another agent, and so has nothing to do with the state of this one.
               "remote": {"public", "base", "env", "tls", "http1", "http2", "codec", "model", "dial", "remote"}}
@@ -45,7 +45,7 @@ PURE_FILES = ("lib/net/http1/parser", "lib/frontend/dns/message", "lib/frontend/
               *("lib/cluster/raft/" + name for name in ("core", "log.", "wire")),
               *("lib/cluster/gossip/" + name for name in ("broadcasts", "coordinate", "keyring", "member_snapshot", "records", "serf", "swim",
                                                   "user_events", "wire")))
-PURE_ROOMS_BELOW = {"env", "sim", *LAYERS["net"]}  # rooms that touch the world, which pure rooms therefore do not see
+PURE_ROOMS_BELOW = {"os", "env", "sim", *LAYERS["net"]}  # rooms that touch the world, which pure rooms therefore do not see
 IMPURE_HEADERS = {"thread", "mutex", "shared_mutex", "condition_variable", "future", "semaphore", "latch", "barrier",
                   "random", "fstream", "iostream", "filesystem", "csignal", "ctime", "unistd.h", "fcntl.h",
                   "poll.h", "netdb.h", "pthread.h", "signal.h", "time.h"}

@@ -10,9 +10,6 @@
 
 namespace discovery {
 
-/// To be called before there is a second thread.
-void tune_heap();
-
 /// Returns free pages inside the heap to the system; by itself glibc returns only those at its end.
 class HeapTrimmer {
  public:

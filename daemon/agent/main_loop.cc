@@ -2,8 +2,6 @@
 
 #include <poll.h>
 #include <pthread.h>
-#include <sys/eventfd.h>
-#include <sys/signalfd.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -25,24 +23,18 @@ Status failure(const char* what) {
 }  // namespace
 
 Result<std::unique_ptr<MainLoop>> MainLoop::create() {
+  constexpr std::array kSignals = {SIGINT, SIGTERM, SIGHUP, SIGUSR1};
   sigset_t set;
   sigemptyset(&set);
-  for (const int signal : {SIGINT, SIGTERM, SIGHUP, SIGUSR1}) sigaddset(&set, signal);
+  for (const int signal : kSignals) sigaddset(&set, signal);
   pthread_sigmask(SIG_BLOCK, &set, nullptr);
-  const int signals = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
-  if (signals < 0) return failure("cannot wait for signals");
-  const int wakeups = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-  if (wakeups < 0) {
-    const Status status = failure("cannot create an event descriptor");
-    close(signals);
-    return status;
-  }
-  return std::unique_ptr<MainLoop>(new MainLoop(signals, wakeups));
-}
-
-MainLoop::~MainLoop() {
-  close(signals_);
-  close(wakeups_);
+  for (const int signal : kSignals) std::signal(signal, SIG_DFL);  // ignored signals may not be received
+  std::unique_ptr<MainLoop> loop(new MainLoop);
+  loop->signals_ = os::SignalReceiver::open(kSignals);
+  if (!loop->signals_) return failure("cannot wait for signals");
+  loop->wakeups_ = os::Event::open();
+  if (!loop->wakeups_) return failure("cannot create an event descriptor");
+  return loop;
 }
 
 void MainLoop::post(std::function<void()> task) {
@@ -50,8 +42,7 @@ void MainLoop::post(std::function<void()> task) {
     const std::lock_guard lock(mutex_);
     tasks_.push_back(std::move(task));
   }
-  const std::uint64_t one = 1;
-  [[maybe_unused]] const ssize_t written = write(wakeups_, &one, sizeof one);
+  wakeups_->set();
 }
 
 void MainLoop::stop(int code) {
@@ -96,15 +87,10 @@ int MainLoop::run(const std::function<void(int signal)>& on_signal) {
       const std::lock_guard lock(mutex_);
       if (code_) return *code_;
     }
-    std::array<pollfd, 2> waits = {{{signals_, POLLIN, 0}, {wakeups_, POLLIN, 0}}};
+    std::array<pollfd, 2> waits = {{{signals_->handle(), POLLIN, 0}, {wakeups_->handle(), POLLIN, 0}}};
     if (poll(waits.data(), waits.size(), until_due()) < 0 && errno != EINTR) return 1;
-    std::uint64_t count = 0;
-    while (read(wakeups_, &count, sizeof count) > 0) {
-    }
-    signalfd_siginfo info{};
-    while (read(signals_, &info, sizeof info) == static_cast<ssize_t>(sizeof info)) {
-      on_signal(static_cast<int>(info.ssi_signo));
-    }
+    wakeups_->clear();
+    while (const int signal = signals_->take()) on_signal(signal);
     run_tasks();
     run_if_due();
   }
@@ -118,14 +104,17 @@ void MainLoop::ignore_stray_signals() {
     action.sa_handler = SIG_IGN;
     sigaction(signal, &action, nullptr);
   };
-  // create() blocks the first two, and blocked signals reach the signalfd even if they are ignored.
-  for (const int signal :
-       {SIGHUP, SIGUSR1, SIGUSR2, SIGALRM, SIGVTALRM, SIGPROF, SIGIO, SIGPWR, SIGXCPU, SIGXFSZ})
+  // The first two are ignored only until create().
+  for (const int signal : {SIGHUP, SIGUSR1, SIGUSR2, SIGALRM, SIGVTALRM, SIGPROF, SIGIO, SIGXCPU, SIGXFSZ})
     ignore(signal);
-  for (int signal = SIGRTMIN; signal <= SIGRTMAX; ++signal) ignore(signal);
+  for (const int signal : os::system_specific_signals()) ignore(signal);
 }
 
 void MainLoop::end_at_next_signal() {
+  while (const int signal = signals_->take()) {
+    if (signal == SIGINT || signal == SIGTERM) _exit(1);
+  }
+  signals_.reset();  // it would compete with the handler
   struct sigaction action {};
   action.sa_handler = [](int) { _exit(1); };
   sigset_t set;

@@ -10,6 +10,8 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
+#include "lib/foundation/os/events.h"
+
 namespace discovery {
 
 /// What the main thread of the agent's process does: it waits for signals and for tasks of other threads.
@@ -19,7 +21,6 @@ class MainLoop {
   /// Blocks SIGINT, SIGTERM, SIGHUP and SIGUSR1 in this thread, and so in all that it makes afterwards, to
   /// take them here. kUnavailable, kResourceExhausted.
   static Result<std::unique_ptr<MainLoop>> create();
-  ~MainLoop();
   MainLoop(const MainLoop&) = delete;
   MainLoop& operator=(const MainLoop&) = delete;
 
@@ -35,7 +36,7 @@ class MainLoop {
   static void ignore_stray_signals();
   /// From now on SIGINT and SIGTERM end the process at once, with exit code 1. After run(); in the thread
   /// that made this.
-  static void end_at_next_signal();
+  void end_at_next_signal();
 
  private:
   struct Repeated {
@@ -44,14 +45,14 @@ class MainLoop {
     std::chrono::steady_clock::time_point due;
   };
 
-  MainLoop(int signals, int wakeups) : signals_(signals), wakeups_(wakeups) {}
+  MainLoop() = default;
   void run_tasks();
   /// Milliseconds until a task of every() is due, as poll() takes them.
   int until_due() const;
   void run_if_due();
 
-  const int signals_;  // a signalfd
-  const int wakeups_;  // an eventfd
+  std::unique_ptr<os::SignalReceiver> signals_;
+  std::unique_ptr<os::Event> wakeups_;
   std::vector<Repeated> repeated_;
   std::mutex mutex_;  // guards what follows
   std::vector<std::function<void()>> tasks_;

@@ -1,7 +1,5 @@
 #include "daemon/agent/run_agent.h"
 
-#include <sys/resource.h>
-
 #include <algorithm>
 #include <csignal>
 #include <cstdlib>
@@ -28,6 +26,7 @@
 #include "lib/agent/config/pending_change.h"
 #include "lib/foundation/env/log_tap.h"
 #include "lib/foundation/env/loops.h"
+#include "lib/foundation/os/process.h"
 #include "lib/node/agent_stack.h"
 #include "lib/node/embedded_agent.h"
 #include "lib/node/tls/enrolment.h"
@@ -83,14 +82,6 @@ int fail(const Status& status) {
   return kFailure;
 }
 
-/// Watchers are connections: an agent may open as many files as the system lets it.
-void raise_open_files_limit() {
-  rlimit limit{};
-  if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
-  limit.rlim_cur = limit.rlim_max;
-  setrlimit(RLIMIT_NOFILE, &limit);
-}
-
 void warn_at_start(const agent::Config& config, const std::vector<std::string>& warnings, LogSink& log) {
   for (const std::string& warning : warnings) log.write(Level::kWarn, "agent", warning);
   if (config.dev_mode)
@@ -124,7 +115,7 @@ class AgentProcess {
 
   int run() {
     if (Status opened = open_logs(); !opened.ok()) return fail(opened);
-    raise_open_files_limit();
+    os::raise_open_file_limit();     // each watcher is a connection
     auto loop = MainLoop::create();  // before any thread is made: they inherit what it blocks
     if (!loop.ok()) return fail(loop.status());
     loop_ = std::move(*loop);
@@ -148,7 +139,7 @@ class AgentProcess {
     }
     loop_->every(HeapTrimmer::kInterval, [heap = HeapTrimmer()]() mutable { heap.trim_if_due(); });
     const int code = loop_->run([this, &agent](int signal) { on_signal(**agent, signal); });
-    MainLoop::end_at_next_signal();  // who asks twice does not want to wait for what is being answered
+    loop_->end_at_next_signal();  // who asks twice does not want to wait for what is being answered
     agent->reset();
     log_->write(Level::kInfo, "agent", "Exit code: " + std::to_string(code));
     return code;

@@ -6,6 +6,8 @@
 #include <cerrno>
 #include <cstddef>
 
+#include "lib/foundation/os/sockets.h"
+
 namespace discovery {
 
 Result<env::UniqueFd> connect_unix_socket(const std::string& path, int type) {
@@ -16,7 +18,7 @@ Result<env::UniqueFd> connect_unix_socket(const std::string& path, int type) {
   if (path.starts_with('@')) at.sun_path[0] = '\0';
   // Exact, because trailing zeros would be part of an abstract name.
   const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + path.size());
-  env::UniqueFd fd(::socket(AF_UNIX, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  env::UniqueFd fd(os::open_socket(AF_UNIX, type));
   if (!fd.valid() || ::connect(fd.get(), reinterpret_cast<const sockaddr*>(&at), size) != 0) {
     return env::posix_error(path, errno);
   }

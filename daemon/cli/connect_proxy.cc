@@ -1,4 +1,3 @@
-#include <sys/resource.h>
 
 #include <csignal>
 #include <filesystem>
@@ -14,6 +13,7 @@
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/env/asio_env.h"
 #include "lib/foundation/env/log_tap.h"
+#include "lib/foundation/os/process.h"
 #include "lib/frontend/proxy/flag_service.h"
 #include "lib/frontend/proxy/self_registration.h"
 #include "lib/frontend/proxy/sidecar.h"
@@ -132,10 +132,7 @@ class ConnectProxyCommand final : public Command {
   }
 
   Status serve(const remote::Options& link, Level level) {
-    if (rlimit files{}; getrlimit(RLIMIT_NOFILE, &files) == 0) {
-      files.rlim_cur = files.rlim_max;
-      setrlimit(RLIMIT_NOFILE, &files);
-    }
+    os::raise_open_file_limit();
     MainLoop::ignore_stray_signals();
     const auto signals = MainLoop::create();
     if (!signals.ok()) return signals.status();
@@ -163,7 +160,7 @@ class ConnectProxyCommand final : public Command {
     (*signals)->run([&](int signal) {
       if (signal == SIGINT || signal == SIGTERM) (*signals)->stop(kExitSuccess);
     });
-    MainLoop::end_at_next_signal();
+    (*signals)->end_at_next_signal();
     loop.post([&] { registration ? registration->remove([&] { loop.stop(); }) : loop.stop(); });
     thread.join();
     return outcome;

@@ -12,6 +12,7 @@
 #include "lib/foundation/base/tar.h"
 #include "lib/foundation/deflate/gzip.h"
 #include "lib/foundation/env/posix.h"
+#include "lib/foundation/os/files.h"
 
 namespace discovery::cli {
 namespace {
@@ -58,7 +59,7 @@ Status archive_directory(const std::filesystem::path& directory, const std::file
   }
   if (error) status = env::posix_error(directory.string(), error.value());
   if (status.ok()) status = append_gzip_member(fd.get(), std::string(2 * base::kTarBlock, '\0'));
-  if (status.ok() && ::fsync(fd.get()) != 0) status = env::posix_error("fsync", errno);
+  if (status.ok() && !os::sync_file(fd.get())) status = env::posix_error("fsync", errno);
   if (status.ok()) return status;
   std::filesystem::remove(archive, error);
   return {status.code(), "cannot write " + archive.string() + ": " + status.message()};

@@ -1,14 +1,12 @@
 #include "daemon/cli/lock_holder.h"
 
-#include <sys/eventfd.h>
-
 #include <algorithm>
-#include <cstdint>
-#include <ctime>
+#include <cerrno>
 #include <utility>
 
 #include "daemon/cli/reply.h"
 #include "lib/foundation/codec/json_writer.h"
+#include "lib/foundation/os/clock.h"
 
 namespace discovery::cli {
 namespace {
@@ -22,13 +20,6 @@ constexpr milliseconds kLookWait = std::chrono::seconds(15);
 constexpr milliseconds kDelayedRetry{500};
 constexpr milliseconds kFailedRetry = std::chrono::seconds(1);
 
-/// Time that also passes while the machine sleeps, as it does for the servers.
-nanoseconds now() {
-  timespec time{};
-  ::clock_gettime(CLOCK_BOOTTIME, &time);
-  return std::chrono::seconds(time.tv_sec) + nanoseconds(time.tv_nsec);
-}
-
 }  // namespace
 
 LockHolder::LockHolder(const LockLayout& layout, ApiClient client, ApiClient worker, ApiClient renewer,
@@ -37,8 +28,7 @@ LockHolder::LockHolder(const LockLayout& layout, ApiClient client, ApiClient wor
       options_(std::move(options)),
       client_(std::move(client)),
       work_client_(std::move(worker)),
-      renew_client_(std::move(renewer)),
-      changed_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {}
+      renew_client_(std::move(renewer)) {}
 
 Result<std::unique_ptr<LockHolder>> LockHolder::start(const LockLayout& layout, const Connect& connect,
                                                       Options options) {
@@ -50,6 +40,8 @@ Result<std::unique_ptr<LockHolder>> LockHolder::start(const LockLayout& layout, 
   if (!renewer.ok()) return renewer.status();
   std::unique_ptr<LockHolder> holder(new LockHolder(layout, *std::move(client), *std::move(worker),
                                                     *std::move(renewer), std::move(options)));
+  holder->changed_ = os::Event::open();
+  if (!holder->changed_) return env::posix_error("cannot create an event descriptor", errno);
   if (Status status = holder->create_session(); !status.ok()) {
     return Status(status.code(), "failed to create session: " + std::string(status.message()));
   }
@@ -70,7 +62,7 @@ Status LockHolder::create_session() {
   writer.field("TTL", std::to_string(kTtl.count()) + "s");
   writer.field("Behavior", layout_.behavior());
   writer.end_object();
-  renewed_at_ = now();
+  renewed_at_ = os::continuous_time();
   const Result<std::string> body = client_.call({.method = "PUT",
                                                  .path = "/v1/session/create",
                                                  .body = std::move(json),
@@ -118,10 +110,9 @@ Status LockHolder::release() {
 }
 
 LockHolder::State LockHolder::state() {
-  std::uint64_t count = 0;
-  ::eventfd_read(changed_.get(), &count);
+  changed_->clear();
   const std::lock_guard lock(mutex_);
-  if (state_ == State::kHeld && now() - renewed_at_ >= kTtl) state_ = State::kLost;
+  if (state_ == State::kHeld && os::continuous_time() - renewed_at_ >= kTtl) state_ = State::kLost;
   return state_;
 }
 
@@ -132,7 +123,8 @@ Status LockHolder::failure() const {
 
 milliseconds LockHolder::left() const {
   const std::lock_guard lock(mutex_);
-  return std::chrono::ceil<milliseconds>(std::max(nanoseconds(0), renewed_at_ + kTtl - now()));
+  return std::chrono::ceil<milliseconds>(
+      std::max(nanoseconds(0), renewed_at_ + kTtl - os::continuous_time()));
 }
 
 void LockHolder::set(State state, Status failure) {
@@ -143,8 +135,7 @@ void LockHolder::set(State state, Status failure) {
     failure_ = std::move(failure);
     was_held_ |= state == State::kHeld;
   }
-  const std::uint64_t one = 1;
-  ::eventfd_write(changed_.get(), one);
+  changed_->set();
 }
 
 bool LockHolder::pause(milliseconds time) {
@@ -163,7 +154,7 @@ void LockHolder::renew() {
 }
 
 bool LockHolder::renew_once() {
-  const nanoseconds begun = now();
+  const nanoseconds begun = os::continuous_time();
   const Result<ApiResponse> response =
       renew_client_.send({.method = "PUT", .path = "/v1/session/renew/" + escape_path(session_)});
   if (!response.ok()) return false;
@@ -182,12 +173,12 @@ void LockHolder::work() {
 }
 
 bool LockHolder::acquire() {
-  const nanoseconds begun = now();
+  const nanoseconds begun = os::continuous_time();
   std::string index;
   for (int attempts = 0; !stopping(); ++attempts) {
     milliseconds wait = kLookWait;
     if (options_.limit && attempts > 0) {
-      const auto left = *options_.limit - std::chrono::floor<milliseconds>(now() - begun);
+      const auto left = *options_.limit - std::chrono::floor<milliseconds>(os::continuous_time() - begun);
       if (left <= milliseconds(0)) return set(State::kGaveUp), false;
       wait = std::min(wait, left);
     }

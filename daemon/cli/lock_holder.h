@@ -14,6 +14,7 @@
 #include "daemon/cli/api_client.h"
 #include "daemon/cli/lock_layout.h"
 #include "lib/foundation/env/posix.h"
+#include "lib/foundation/os/events.h"
 
 namespace discovery::cli {
 
@@ -49,7 +50,7 @@ class LockHolder {
   LockHolder& operator=(const LockHolder&) = delete;
 
   /// Readable once the state has changed since it was asked for last.
-  int fd() const noexcept { return changed_.get(); }
+  int fd() const noexcept { return changed_->handle(); }
   /// Also kLost, once the session may have ended for want of a renewal.
   State state();
   Status failure() const;
@@ -84,7 +85,7 @@ class LockHolder {
   const Options options_;
   ApiClient client_, work_client_, renew_client_;
   std::string session_;
-  env::UniqueFd changed_;
+  std::unique_ptr<os::Event> changed_;
 
   mutable std::mutex mutex_;  // guards what follows
   std::condition_variable wake_;

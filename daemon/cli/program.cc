@@ -3,8 +3,6 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <spawn.h>
-#include <sys/mman.h>
-#include <sys/signalfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -15,6 +13,8 @@
 #include "daemon/cli/format.h"
 #include "lib/foundation/base/signal_mask.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/os/files.h"
+#include "lib/foundation/os/process.h"
 
 namespace discovery::cli {
 namespace {
@@ -29,23 +29,10 @@ Status failure(int error, const std::string& program) {
   return {Code::kFailedPrecondition, begin + std::generic_category().message(error)};
 }
 
-/// A descriptor from which `text` can be read.
-env::UniqueFd readable(const std::string& text) {
-  env::UniqueFd fd(::memfd_create("input", MFD_CLOEXEC));
-  std::string_view rest = text;
-  while (fd.valid() && !rest.empty()) {
-    const ssize_t written = ::write(fd.get(), rest.data(), rest.size());
-    if (written < 0 && errno != EINTR) return {};
-    if (written > 0) rest.remove_prefix(static_cast<std::size_t>(written));
-  }
-  if (fd.valid()) ::lseek(fd.get(), 0, SEEK_SET);
-  return fd;
-}
-
 /// The process's environment with `added` instead of what has these names.
 std::vector<std::string> environment_with(const std::vector<std::pair<std::string, std::string>>& added) {
   std::vector<std::string> out;
-  for (char** entry = environ; *entry != nullptr; ++entry) {
+  for (char** entry = os::environment(); *entry != nullptr; ++entry) {
     const std::string_view text = *entry;
     bool replaced = false;
     for (const auto& [name, value] : added) replaced |= text.starts_with(name + "=");
@@ -85,7 +72,7 @@ struct SpawnSetup {
 Result<env::UniqueFd> watch_exit(pid_t child) {
   constexpr std::string_view kFailure = "cannot monitor the child process";
   std::array<int, 2> ends{};
-  if (::pipe2(ends.data(), O_CLOEXEC) != 0) return env::posix_error(kFailure, errno);
+  if (!os::open_pipe(ends)) return env::posix_error(kFailure, errno);
   env::UniqueFd ended(ends[0]);
   try {
     base::spawn_thread([child, closed_on_return = env::UniqueFd(ends[1])] {
@@ -120,26 +107,27 @@ std::string signal_name(int number) {
 
 SignalGate::SignalGate() {
   sigset_t wanted;
-  ::sigemptyset(&wanted);
-  for (const int number : kForwarded) ::sigaddset(&wanted, number);
+  sigemptyset(&wanted);
+  for (const int number : kForwarded) sigaddset(&wanted, number);
   ::pthread_sigmask(SIG_BLOCK, &wanted, &before_);
-  fd_ = env::UniqueFd(::signalfd(-1, &wanted, SFD_CLOEXEC | SFD_NONBLOCK));
+  receiver_ = os::SignalReceiver::open(kForwarded);
+  if (receiver_) return;
+  status_ = env::posix_error("cannot wait for signals", errno);
+  ::pthread_sigmask(SIG_SETMASK, &before_, nullptr);
 }
 
 SignalGate::~SignalGate() {
   while (take() != 0) {  // they were for the program
   }
+  receiver_.reset();
   ::pthread_sigmask(SIG_SETMASK, &before_, nullptr);
 }
 
-int SignalGate::take() {
-  signalfd_siginfo info{};
-  const ssize_t size = ::read(fd_.get(), &info, sizeof info);
-  return size == sizeof info ? static_cast<int>(info.ssi_signo) : 0;
-}
+int SignalGate::take() { return receiver_ ? receiver_->take() : 0; }
 
 Result<Program> Program::start(const ProgramOptions& options, const Environment& env,
                                const SignalGate& gate) {
+  if (!gate.status().ok()) return gate.status();
   std::vector<std::string> arguments = options.arguments;
   if (options.shell) {
     const std::string shell = env("SHELL").value_or("");
@@ -150,7 +138,7 @@ Result<Program> Program::start(const ProgramOptions& options, const Environment&
   SpawnSetup setup;
   env::UniqueFd input;
   if (options.input) {
-    input = readable(*options.input);
+    input = env::UniqueFd(os::open_anonymous_file("input", *options.input));
     if (!input.valid()) return failure(errno, arguments[0]);
     ::posix_spawn_file_actions_adddup2(&setup.actions, input.get(), STDIN_FILENO);
   } else if (!options.pass_stdin) {

@@ -6,6 +6,7 @@
 #include <sys/types.h>
 
 #include <csignal>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -15,6 +16,7 @@
 
 #include "daemon/cli/command.h"
 #include "lib/foundation/env/posix.h"
+#include "lib/foundation/os/events.h"
 
 namespace discovery::cli {
 
@@ -28,7 +30,9 @@ class SignalGate {
   SignalGate& operator=(const SignalGate&) = delete;
 
   /// Readable when a signal has come.
-  int fd() const noexcept { return fd_.get(); }
+  int fd() const noexcept { return receiver_ ? receiver_->handle() : os::kNoHandle; }
+  /// Why signals cannot be received, if so. They are then not blocked, and Program::start() fails.
+  const Status& status() const noexcept { return status_; }
   /// The next signal that has come; 0 if there is none. Blocks: never.
   int take();
   /// What was blocked before.
@@ -38,7 +42,8 @@ class SignalGate {
 
  private:
   sigset_t before_{};
-  env::UniqueFd fd_;
+  std::unique_ptr<os::SignalReceiver> receiver_;
+  Status status_;
 };
 
 /// What to run, and how.

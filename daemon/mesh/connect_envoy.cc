@@ -1,4 +1,4 @@
-#include <sys/mman.h>
+#include <fcntl.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -15,6 +15,7 @@
 #include "lib/agent/config/address_template.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/env/posix.h"
+#include "lib/foundation/os/files.h"
 #include "lib/frontend/envoy/bootstrap.h"
 #include "lib/net/tls/certificate.h"
 
@@ -72,14 +73,14 @@ Result<std::string> bootstrap_text(const envoy::BootstrapOptions& options) {
   return text.ok() ? text : invalid_argument("envoy_bootstrap_json_tpl: " + text.status().message());
 }
 
-/// Replaces this process. The bootstrap has the token, so it is neither on disk nor on the command line.
+/// Replaces this process. The bootstrap has the token, so it has no path and is not on the command line.
 Status exec_envoy(const std::string& binary, const std::string& bootstrap,
                   std::vector<std::string> arguments) {
   const auto failure = [](const std::string& what) {
     return Status(Code::kUnavailable, what + ": " + std::generic_category().message(errno));
   };
-  const env::UniqueFd file(memfd_create("envoy-bootstrap", 0));
-  if (file.get() < 0 || pwrite(file.get(), bootstrap.data(), bootstrap.size(), 0) != std::ssize(bootstrap))
+  const env::UniqueFd file(os::open_anonymous_file("envoy-bootstrap", bootstrap));
+  if (!file.valid() || fcntl(file.get(), F_SETFD, 0) != 0)  // Envoy inherits it
     return failure("Cannot pass the bootstrap to Envoy");
   const auto add_unless = [&](const char* option, std::initializer_list<std::string_view> conflicts) {
     for (const std::string& argument : arguments) {

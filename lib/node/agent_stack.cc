@@ -426,9 +426,8 @@ class WholeAgent final : public AgentStack {
     model::AgentStats stats =
         collect_stats(identity_, *agent_, components_.server, components_.cluster, pools_.get());
     role_->add_stats(stats);
-    // A simulated machine has no /proc, and the host's threads would make its runs differ.
-    if (!env_.files().open("/proc/self/status", env::Files::Access::kRead).ok())
-      stats["runtime"]["goroutines"] = "1";
+    // A simulated machine has no /dev, and the host's threads would make its runs differ.
+    if (!env_.files().open("/dev/null", env::Files::Access::kRead).ok()) stats["runtime"]["goroutines"] = "1";
     if (config_.acl.enabled) stats["consul"]["acl"] = "enabled";
     return stats;
   }

@@ -10,6 +10,7 @@
 #include "lib/foundation/base/uuid.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/random.h"
+#include "lib/foundation/os/host.h"
 
 namespace discovery::node {
 namespace {
@@ -36,8 +37,8 @@ std::string content(env::Files& files, const char* path) {
 
 std::string new_node_id(env::Env& env, const agent::Config& config) {
   if (!config.disable_host_node_id) {
-    const std::string product = content(env.files(), "/sys/class/dmi/id/product_uuid");
-    const std::string machine = content(env.files(), "/etc/machine-id");
+    const std::string product = content(env.files(), os::host_id_files().product_uuid);
+    const std::string machine = content(env.files(), os::host_id_files().machine_id);
     if (auto id = node_id_of_host(product, machine)) return *std::move(id);
     env.log().write(Level::kWarn, "agent",
                     "no host ID is readable (product_uuid needs root, /etc/machine-id does not): the node "

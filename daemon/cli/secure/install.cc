@@ -22,6 +22,7 @@
 #include "lib/agent/config/production.h"
 #include "lib/audit/sink.h"
 #include "lib/foundation/env/posix_files.h"
+#include "lib/foundation/os/users.h"
 #include "lib/node/tls/agent_tls.h"
 
 namespace discovery::cli::secure {
@@ -162,14 +163,11 @@ Status check_sandbox(const agent::Config& config, const std::vector<std::string>
 /// Validates the staged files as the unit's user, who may not be able to read all that root can.
 Status validate_as(Context& context, Owner owner) {
   const gid_t own_group = ::getegid();
-  const bool switched = ::initgroups(kUser, owner.group) == 0 &&
-                        ::setresgid(owner.group, owner.group, own_group) == 0 &&
-                        ::setresuid(owner.user, owner.user, 0) == 0;
+  const bool switched = ::initgroups(kUser, owner.group) == 0 && os::act_as_user(owner.user, owner.group);
   Status status = switched ? Status() : env::posix_error("cannot act as the user discoveryd", errno);
   if (switched && make_validate()->run(context, {kStaging}) != kExitSuccess)
     status = invalid_argument("Nothing was installed. The files were checked as the user discoveryd.");
-  if (::setresuid(0, 0, 0) != 0 || ::setgid(own_group) != 0)
-    return env::posix_error("cannot act as root again", errno);
+  if (!os::act_as_root(own_group)) return env::posix_error("cannot act as root again", errno);
   return status;
 }
 

@@ -17,6 +17,7 @@
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/base/user_text.h"
 #include "lib/foundation/hcl/hcl.h"
+#include "lib/foundation/os/files.h"
 
 namespace discovery::config {
 namespace {
@@ -150,12 +151,13 @@ std::string state_of_config_files(const std::vector<std::string>& paths, const s
     for (const std::string& file : files) {
       struct stat about {};
       const bool is_there = ::stat(file.c_str(), &about) == 0;
+      const std::timespec modified = os::modification_time(about), changed = os::change_time(about);
       state += file + (is_there ? "" : " is not there");
       for (const std::int64_t number :
            {static_cast<std::int64_t>(about.st_dev), static_cast<std::int64_t>(about.st_ino),
-            static_cast<std::int64_t>(about.st_size), static_cast<std::int64_t>(about.st_mtim.tv_sec),
-            static_cast<std::int64_t>(about.st_mtim.tv_nsec), static_cast<std::int64_t>(about.st_ctim.tv_sec),
-            static_cast<std::int64_t>(about.st_ctim.tv_nsec)}) {
+            static_cast<std::int64_t>(about.st_size), static_cast<std::int64_t>(modified.tv_sec),
+            static_cast<std::int64_t>(modified.tv_nsec), static_cast<std::int64_t>(changed.tv_sec),
+            static_cast<std::int64_t>(changed.tv_nsec)}) {
         state += ' ' + std::to_string(number);
       }
       state += '\n';

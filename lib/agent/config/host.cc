@@ -10,14 +10,13 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <fstream>
 #include <initializer_list>
 #include <map>
 #include <memory>
-#include <sstream>
 #include <system_error>
 
 #include "lib/foundation/base/ip_address.h"
+#include "lib/foundation/os/host.h"
 
 namespace discovery::config {
 namespace {
@@ -64,21 +63,6 @@ std::string text_of(const sockaddr* generic) {
   return text.data();
 }
 
-/// The interface that the default route of IPv4 leads to; empty if there is none.
-std::string default_interface() {
-  std::ifstream routes("/proc/net/route");
-  std::string line;
-  while (std::getline(routes, line)) {
-    std::istringstream columns(line);
-    constexpr std::string_view kZero = "00000000";
-    std::string name, destination, gateway, skipped, mask;
-    columns >> name >> destination >> gateway >> skipped >> skipped >> skipped >> skipped >> mask;
-    // As in go-sockaddr, neither a VPN's 0.0.0.0/1 nor a route without a gateway counts.
-    if (destination == kZero && mask == kZero && gateway != kZero) return name;
-  }
-  return "";
-}
-
 /// The length of a prefix, of a mask's leading bits.
 template <class Bytes>
 int prefix_of(const Bytes& mask) {
@@ -93,7 +77,7 @@ Result<std::vector<InterfaceAddress>> interfaces() {
   ifaddrs* first = nullptr;
   if (getifaddrs(&first) != 0) return system_error("getifaddrs");
   const std::unique_ptr<ifaddrs, decltype(&freeifaddrs)> owner(first, &freeifaddrs);
-  const std::string by_default = default_interface();
+  const std::string by_default = os::default_route_interface();
   std::vector<InterfaceAddress> found;
   std::map<std::string, unsigned> indexes;
   for (const ifaddrs* at = first; at != nullptr; at = at->ifa_next) {

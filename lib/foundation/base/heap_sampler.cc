@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <ctime>
 
-#include "lib/foundation/base/process.h"
+#include "lib/foundation/os/memory.h"
 
 namespace discovery::base {
 namespace {
@@ -19,7 +19,7 @@ std::chrono::nanoseconds own_processor_time() {
 bool HeapSampler::refresh(std::chrono::nanoseconds now) {
   if (now <= due_) return false;
   const std::chrono::nanoseconds began = own_processor_time();
-  used_ = heap_use().used;
+  used_ = os::heap_use().used;
   due_ = now + std::min<std::chrono::nanoseconds>((own_processor_time() - began) * kAgePerCost, kMaxAge);
   return true;
 }

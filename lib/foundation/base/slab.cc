@@ -1,10 +1,10 @@
 #include "lib/foundation/base/slab.h"
 
-#include <sys/mman.h>
-
 #include <algorithm>
 #include <memory>
 #include <new>
+
+#include "lib/foundation/os/memory.h"
 
 namespace discovery::base {
 namespace {
@@ -32,7 +32,7 @@ bool is_apart(std::size_t size) { return kCellsApart || size > Slab::kLargestCel
 
 void prefer_huge_pages(void* memory, std::size_t size) noexcept {
   if (std::align(kHugePage, kHugePage, memory, size) != nullptr)
-    ::madvise(memory, size / kHugePage * kHugePage, MADV_HUGEPAGE);
+    os::advise_huge_pages(memory, size / kHugePage * kHugePage);
 }
 
 Slab::~Slab() {

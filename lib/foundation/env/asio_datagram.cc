@@ -27,7 +27,10 @@ constexpr int kBatch = 64;
 class Receiver final : public base::LocalCounted<Receiver> {
  public:
   Receiver(AsioLoop& loop, UniqueFd fd, const Endpoint& at)
-      : loop_(loop.shared_from_this()), socket_(loop.io), local_(local_endpoint(fd.get(), at)) {
+      : loop_(loop.shared_from_this()),
+        socket_(loop.io),
+        local_(local_endpoint(fd.get(), at)),
+        ipv6_wildcard_(local_endpoint(fd.get()).address == "::") {
     asio::error_code error;
     socket_.assign(fd.get(), error);
     if (!error) fd.release();
@@ -42,7 +45,10 @@ class Receiver final : public base::LocalCounted<Receiver> {
   }
 
   void send(const Endpoint& to, std::string_view bytes) {
-    const Result<SocketAddress> address = to_socket_address(to);
+    Result<SocketAddress> address = to_socket_address(to);
+    // On macOS a dual-stack socket takes IPv4 addresses only in mapped form.
+    if (address && address->family() == AF_INET && ipv6_wildcard_)
+      address = to_socket_address({"::ffff:" + to.address, to.port});
     if (!address) return;
     // A full buffer or a refusal loses the datagram, as the network might.
     (void)::sendto(socket_.native_handle(), bytes.data(), bytes.size(), MSG_NOSIGNAL, address->get(),
@@ -93,6 +99,7 @@ class Receiver final : public base::LocalCounted<Receiver> {
   const std::shared_ptr<AsioLoop> loop_;
   Descriptor socket_;
   const Endpoint local_;
+  const bool ipv6_wildcard_;
   DatagramSocket::Received received_;
   UniqueFunction<void()> refused_;
   Datagram datagram_;  // kept for its capacity

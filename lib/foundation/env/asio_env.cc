@@ -1,6 +1,5 @@
 #include "lib/foundation/env/asio_env.h"
 
-#include <sys/random.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -23,6 +22,7 @@
 #include "lib/foundation/env/random.h"
 #include "lib/foundation/env/system_clock.h"
 #include "lib/foundation/env/worker_pool.h"
+#include "lib/foundation/os/random.h"
 
 namespace discovery::env {
 namespace {
@@ -186,8 +186,8 @@ Result<std::unique_ptr<AsioEnv>> AsioEnv::create(const Environment& host) {
   if (host.seed != 0) {
     parts->random = std::make_unique<SeededRandom>(host.seed);
   } else {
-    std::uint64_t probe = 0;
-    if (::getrandom(&probe, sizeof probe, 0) < 0)
+    std::byte probe{};
+    if (!os::fill_random({&probe, 1}))
       return posix_error("failed to get random numbers from the system", errno);
     parts->random = std::make_unique<SystemRandom>();
   }

@@ -16,6 +16,7 @@
 #include "lib/foundation/env/asio_loop.h"
 #include "lib/foundation/env/posix.h"
 #include "lib/foundation/env/posix_sockets.h"
+#include "lib/foundation/os/sockets.h"
 
 namespace discovery::env {
 namespace {
@@ -68,7 +69,7 @@ class Acceptor final : public base::LocalCounted<Acceptor> {
     for (int i = 0; i < kMaxAccepted && socket_.is_open(); ++i) {
       if (gate_.must_wait && gate_.must_wait()) return pause(kGatePause);
       SocketAddress peer;
-      UniqueFd fd(::accept4(socket_.native_handle(), peer.get(), &peer.length, SOCK_NONBLOCK | SOCK_CLOEXEC));
+      UniqueFd fd(os::accept_socket(socket_.native_handle(), peer.get(), &peer.length));
       if (fd.valid()) {
         hand_over(std::move(fd), peer);
       } else if (errno == EAGAIN) {

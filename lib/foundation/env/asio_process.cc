@@ -1,7 +1,5 @@
 #include <fcntl.h>
 #include <spawn.h>
-#include <sys/mman.h>
-#include <sys/syscall.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -20,6 +18,8 @@
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/posix.h"
 #include "lib/foundation/env/tail_buffer.h"
+#include "lib/foundation/os/files.h"
+#include "lib/foundation/os/process.h"
 
 namespace discovery::env {
 namespace {
@@ -27,19 +27,11 @@ namespace {
 using Descriptor = asio::posix::basic_stream_descriptor<AsioLoop::Executor>;
 using Done = UniqueFunction<void(Result<ProcessResult>)>;
 
-/// A file in memory with `input`, at its beginning; or /dev/null.
+/// A file with `input`, at its beginning; or /dev/null.
 Result<UniqueFd> make_input(const std::string& input) {
   UniqueFd fd(input.empty() ? ::open("/dev/null", O_RDONLY | O_CLOEXEC)
-                            : ::memfd_create("input", MFD_CLOEXEC));
+                            : os::open_anonymous_file("input", input));
   if (!fd.valid()) return posix_error("cannot create the child process's standard input", errno);
-  std::string_view left = input;
-  while (!left.empty()) {
-    const ssize_t written = ::write(fd.get(), left.data(), left.size());
-    if (written < 0 && errno != EINTR)
-      return posix_error("cannot write the child process's standard input", errno);
-    if (written > 0) left.remove_prefix(static_cast<std::size_t>(written));
-  }
-  ::lseek(fd.get(), 0, SEEK_SET);
   return fd;
 }
 
@@ -48,7 +40,7 @@ class ChildEnvironment {
  public:
   explicit ChildEnvironment(const std::vector<std::pair<std::string, std::string>>& added) {
     for (const auto& [name, value] : added) added_.push_back(name + "=" + value);
-    for (char** entry = environ; entry != nullptr && *entry != nullptr; ++entry) {
+    for (char** entry = os::environment(); entry != nullptr && *entry != nullptr; ++entry) {
       const std::string_view text = *entry;
       const std::string_view name = text.substr(0, text.find('='));
       const bool replaced =
@@ -79,13 +71,13 @@ Result<pid_t> start_child(ProcessOptions& options, int input, int output, int er
   ::posix_spawn_file_actions_init(&actions);
   sigset_t none{};
   sigset_t all{};
-  ::sigemptyset(&none);
-  ::sigfillset(&all);
+  sigemptyset(&none);
+  sigfillset(&all);
   ::posix_spawnattr_setsigmask(&attributes, &none);
   ::posix_spawnattr_setsigdefault(&attributes, &all);
   ::posix_spawnattr_setpgroup(&attributes, 0);
-  ::posix_spawnattr_setflags(&attributes,
-                             POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
+  constexpr int kFlags = POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF;
+  ::posix_spawnattr_setflags(&attributes, static_cast<short>(kFlags | os::spawn_isolation_flags()));
   ::posix_spawn_file_actions_adddup2(&actions, input, STDIN_FILENO);
   ::posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
   ::posix_spawn_file_actions_adddup2(&actions, errors, STDERR_FILENO);
@@ -156,8 +148,8 @@ class Child final : public base::LocalCounted<Child> {
 
   /// Returns the end that the program writes to.
   static Result<UniqueFd> open_pipe(Capture& capture) {
-    int ends[2] = {-1, -1};
-    if (::pipe2(ends, O_CLOEXEC) != 0) return posix_error("cannot create a pipe", errno);
+    std::array<os::Handle, 2> ends{};
+    if (!os::open_pipe(ends)) return posix_error("cannot create a pipe", errno);
     UniqueFd ours(ends[0]);
     UniqueFd theirs(ends[1]);
     ::fcntl(ours.get(), F_SETFL, O_NONBLOCK);  // only the end that is read here
@@ -180,8 +172,8 @@ class Child final : public base::LocalCounted<Child> {
     if (!child) return child.status();
     pid_ = *child;
     asio::error_code error;
-    UniqueFd ended(static_cast<int>(::syscall(SYS_pidfd_open, pid_, 0)));
-    if (!ended.valid()) return {};  // before Linux 5.3, or in a sandbox: the child is polled
+    UniqueFd ended(os::open_exit_handle(pid_));
+    if (!ended.valid()) return {};  // the child is polled
     exit_.assign(ended.get(), error);
     if (error) return posix_error("cannot monitor the child process", error.value());
     ended.release();

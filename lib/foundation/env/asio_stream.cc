@@ -18,6 +18,7 @@
 #include "lib/foundation/env/asio_loop.h"
 #include "lib/foundation/env/posix.h"
 #include "lib/foundation/env/posix_sockets.h"
+#include "lib/foundation/os/sockets.h"
 
 namespace discovery::env {
 namespace {
@@ -57,8 +58,7 @@ class Connection final : public Outgoing {
       finish_write(ECANCELED);
     } else if (pieces.empty() && !wrote_) {
       // The caller may not speak first, so the ACK that begin_connect() holds back must go now.
-      const int on = 1;
-      ::setsockopt(socket_.native_handle(), IPPROTO_TCP, TCP_QUICKACK, &on, sizeof on);
+      os::set_quick_ack(socket_.native_handle(), true);
       finish_write(0);
     } else if (send_small_ones_at_once(); is_short()) {
       waits_to_flush_ = true;

@@ -1,7 +1,5 @@
 #include "lib/foundation/env/loops.h"
 
-#include <pthread.h>
-
 #include <algorithm>
 #include <exception>
 #include <future>
@@ -12,6 +10,7 @@
 #include "lib/foundation/base/signal_mask.h"
 #include "lib/foundation/env/asio_env.h"
 #include "lib/foundation/env/asio_loop.h"
+#include "lib/foundation/os/threads.h"
 
 namespace discovery::env {
 namespace {
@@ -57,7 +56,7 @@ Loop::~Loop() = default;
 
 /// An exception ends the main loop too. This one keeps running until then, for run_and_wait().
 void Loop::run() {
-  ::pthread_setname_np(::pthread_self(), ("loop-" + std::to_string(number_)).c_str());
+  os::set_thread_name(("loop-" + std::to_string(number_)).c_str());
   while (true) {
     try {
       return own_env_->run();

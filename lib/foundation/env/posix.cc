@@ -1,8 +1,6 @@
 #include "lib/foundation/env/posix.h"
 
 #include <dirent.h>
-#include <linux/magic.h>
-#include <sys/statfs.h>
 
 #include <cerrno>
 #include <cstdlib>

@@ -2,16 +2,13 @@
 
 #include <dirent.h>
 #include <fcntl.h>
-#include <linux/magic.h>
 #include <sys/file.h>
 #include <sys/stat.h>
-#include <sys/statfs.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
-#include <csignal>
 #include <cstddef>
 #include <cstdlib>
 #include <ctime>
@@ -25,6 +22,7 @@
 #include "lib/foundation/base/slab.h"
 #include "lib/foundation/env/posix.h"
 #include "lib/foundation/env/system_clock.h"
+#include "lib/foundation/os/files.h"
 
 namespace discovery::env {
 
@@ -33,7 +31,9 @@ class PosixFiles::Warnings {
   explicit Warnings(std::shared_ptr<LogSink> log) : log_(std::move(log)) {}
 
   /// Whether `error` means that the file system lacks an operation.
-  static bool is_unsupported(int error) { return error == EINVAL || error == EOPNOTSUPP || error == ENOSYS; }
+  static bool is_unsupported(int error) {
+    return error == EINVAL || error == EOPNOTSUPP || error == ENOTSUP || error == ENOSYS;
+  }
 
   void warn_once(const std::string& path, const std::string& lack) {
     if (const std::lock_guard lock(mutex_); !log_ || !given_.insert(lack).second) return;
@@ -63,7 +63,7 @@ std::string directory_of(const std::string& path) {
 Status sync_directory_of(const std::string& path, Warnings& warnings) {
   const std::string directory = directory_of(path);
   const UniqueFd fd(::open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (fd.valid() && ::fsync(fd.get()) == 0) return {};
+  if (fd.valid() && os::sync_file(fd.get())) return {};
   if (const int error = errno; !fd.valid() || !Warnings::is_unsupported(error))
     return posix_error("cannot sync the directory " + directory, error);
   warnings.warn_once(directory, "syncing directories: a power failure may lose new or renamed files");
@@ -81,7 +81,7 @@ Result<std::vector<std::string>> regular_files(const std::string& directory) {
         ::readdir(stream.get());  // NOLINT(concurrency-mt-unsafe): nobody else has the stream
     if (entry == nullptr) break;
     struct stat about {};
-    if (::fstatat(::dirfd(stream.get()), entry->d_name, &about, 0) == 0 && S_ISREG(about.st_mode)) {
+    if (::fstatat(dirfd(stream.get()), entry->d_name, &about, 0) == 0 && S_ISREG(about.st_mode)) {
       names.emplace_back(entry->d_name);
     }
   }
@@ -98,7 +98,7 @@ Status write_synced(const std::string& path, std::string_view content) {
     if (written < 0 && errno != EINTR) return posix_error("cannot write " + path, errno);
     if (written > 0) content.remove_prefix(static_cast<std::size_t>(written));
   }
-  if (::fsync(fd.get()) != 0) return posix_error("cannot sync " + path, errno);
+  if (!os::sync_file(fd.get())) return posix_error("cannot sync " + path, errno);
   if (::close(fd.release()) != 0) return posix_error("cannot close " + path, errno);
   return {};
 }
@@ -118,11 +118,7 @@ bool rest_after(Duration work, int times, const Foreground& foreground) {
 /// Whether an open file ends when it is closed. A backup may have linked it, or be reading it still.
 bool is_last_hold(int fd) {
   struct stat about {};
-  if (::fstat(fd, &about) != 0 || about.st_nlink != 0) return false;
-  // A lease is given only to the one who has a file open alone. If another came meanwhile, the usual signal
-  // would end the process; this one is ignored.
-  return ::fcntl(fd, F_SETSIG, SIGURG) == 0 && ::fcntl(fd, F_SETLEASE, F_WRLCK) == 0 &&
-         ::fcntl(fd, F_SETLEASE, F_UNLCK) == 0;
+  return ::fstat(fd, &about) == 0 && about.st_nlink == 0 && os::is_open_only_here(fd);
 }
 
 constexpr std::uint64_t kLeastFreed = std::uint64_t{256} << 10, kFreedAtLeisure = std::uint64_t{8} << 20;
@@ -145,12 +141,6 @@ void free_gradually(int fd, std::uint64_t size, const Foreground& foreground) {
   }
 }
 
-/// Whether sync_file_range(2) is known to write. On overlayfs and ZFS it does nothing, and says so to nobody.
-bool writes_ranges(int fd) {
-  struct statfs about {};
-  return ::fstatfs(fd, &about) == 0 && (about.f_type == EXT4_SUPER_MAGIC || about.f_type == XFS_SUPER_MAGIC);
-}
-
 constexpr std::uint64_t kMostCached = std::uint64_t{64} << 20, kUncachedAtOnce = std::uint64_t{2} << 20;
 
 /// Keeps the bulk of a large file out of the system's cache. There it would push out what others need, and
@@ -159,7 +149,7 @@ constexpr std::uint64_t kMostCached = std::uint64_t{64} << 20, kUncachedAtOnce =
 void uncache_before(int fd, std::uint64_t offset) {
   const std::uint64_t end = offset - offset % kUncachedAtOnce;
   if (end <= kMostCached) return;
-  (void)::posix_fadvise(fd, kMostCached, static_cast<off_t>(end - kMostCached), POSIX_FADV_DONTNEED);
+  os::drop_cache(fd, kMostCached, end - kMostCached);
 }
 
 class PosixFile final : public File {
@@ -196,13 +186,13 @@ class PosixFile final : public File {
     const Duration before = std::exchange(worked_, read_clock(CLOCK_THREAD_CPUTIME_ID));
     rest_after(same ? worked_ - before : Duration::zero(), kRestToWork, *foreground_);
   }
-  void uncache() override { (void)::posix_fadvise(fd_.get(), 0, 0, POSIX_FADV_DONTNEED); }
+  void uncache() override { os::drop_cache(fd_.get(), 0, 0); }
   Status sync() override {
     if (!lost_.ok()) return lost_;
     if (!gives_way())
       foreground_->last_sync.store(std::chrono::steady_clock::now(), std::memory_order_relaxed);
     unsynced_ = written_behind_ = 0;
-    if (::fdatasync(fd_.get()) != 0) return posix_error("cannot sync " + path_, errno);
+    if (!os::sync_data(fd_.get())) return posix_error("cannot sync " + path_, errno);
     uncache_before(fd_.get(), size_);
     return {};
   }
@@ -214,7 +204,7 @@ class PosixFile final : public File {
   }
   Status preallocate(std::uint64_t size, Zeros how) override {
     if (size <= size_) return {};
-    if (::fallocate(fd_.get(), 0, 0, static_cast<off_t>(size)) != 0) {
+    if (!os::preallocate(fd_.get(), size)) {
       if (const int error = errno; !Warnings::is_unsupported(error))
         return posix_error("cannot allocate space for " + path_, error);
       warnings_->warn_once(path_, "preallocation: files grow as they are written");
@@ -253,13 +243,11 @@ class PosixFile final : public File {
   /// Hands the disk what has gathered. Without a sync's metadata and flush that keeps it busy half as long.
   Status write_behind() {
     constexpr std::uint64_t kLeast = std::uint64_t{32} << 10, kMostUnsynced = std::uint64_t{4} << 20;
-    constexpr unsigned kAndWait = SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
     if (unsynced_ - written_behind_ < kLeast) return {};
-    if (unsynced_ >= kMostUnsynced || !writes_ranges(fd_.get())) return sync();
+    if (unsynced_ >= kMostUnsynced) return sync();
     written_behind_ = unsynced_;
-    if (::sync_file_range(fd_.get(), 0, 0, kAndWait) == 0) return {};
-    return Warnings::is_unsupported(errno) || errno == EPERM ? sync()
-                                                             : posix_error("cannot write " + path_, errno);
+    if (os::write_back(fd_.get())) return {};
+    return Warnings::is_unsupported(errno) ? sync() : posix_error("cannot write " + path_, errno);
   }
 
   const UniqueFd fd_;

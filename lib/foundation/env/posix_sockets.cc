@@ -2,14 +2,11 @@
 
 #include <arpa/inet.h>
 #include <grp.h>
-#include <linux/magic.h>
 #include <net/if.h>
-#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <pwd.h>
 #include <sys/stat.h>
-#include <sys/statfs.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -25,6 +22,7 @@
 #include <utility>
 
 #include "lib/foundation/env/posix.h"
+#include "lib/foundation/os/sockets.h"
 
 namespace discovery::env {
 namespace {
@@ -50,10 +48,7 @@ bool set_flag(int fd, int level, int option) {
 /// Lets the handshake's last acknowledgement go with the first bytes that are sent, or by itself after a
 /// while. All who connect from here speak first, and so there is a packet less, and the other side is woken
 /// once. (What a TCP check sends is the end; the mesh proxy sends an empty write.)
-void hold_back_first_ack(int fd) {
-  const int off = 0;
-  ::setsockopt(fd, IPPROTO_TCP, TCP_QUICKACK, &off, sizeof off);  // refused by a Unix socket, which is fine
-}
+void hold_back_first_ack(int fd) { os::set_quick_ack(fd, false); }
 
 /// What to do about a bind() or listen() that failed.
 Status bind_error(const Endpoint& at, int error) {
@@ -77,7 +72,7 @@ Status bind_error(const Endpoint& at, int error) {
 }
 
 Result<UniqueFd> open_socket(int family, int type, const std::string& purpose) {
-  UniqueFd fd(::socket(family, type | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  UniqueFd fd(os::open_socket(family, type));
   if (!fd.valid()) return posix_error(purpose, errno);
   return fd;
 }
@@ -89,7 +84,7 @@ void probe_idle_peers(int fd) {
   constexpr int kSeconds = 15;  // until the first probe, and between two of them
   constexpr int kProbes = 9;
   set_flag(fd, SOL_SOCKET, SO_KEEPALIVE);
-  ::setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &kSeconds, sizeof kSeconds);
+  os::set_keep_alive_idle(fd, std::chrono::seconds(kSeconds));
   ::setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &kSeconds, sizeof kSeconds);
   ::setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &kProbes, sizeof kProbes);
 }
@@ -109,7 +104,7 @@ bool is_loopback(const SocketAddress& address) {
 void remove_stale_socket(const SocketAddress& at, const std::string& path) {
   struct stat about {};
   if (::lstat(path.c_str(), &about) != 0 || !S_ISSOCK(about.st_mode)) return;
-  const UniqueFd probe(::socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  const UniqueFd probe(os::open_socket(AF_UNIX, SOCK_STREAM));
   if (::connect(probe.get(), at.get(), at.length) != 0 && errno == ECONNREFUSED) ::unlink(path.c_str());
 }
 
@@ -274,11 +269,8 @@ Result<Connecting> begin_connect(const SocketAddress& to) {
   if (!fd) return fd.status();
   hold_back_first_ack(fd->get());
   if (to.family() != AF_UNIX && !is_loopback(to)) probe_idle_peers(fd->get());
-  // On this machine a connection is there, or refused, at once. The first call says of TCP that it is under
-  // way all the same; a second one knows.
-  bool there = ::connect(fd->get(), to.get(), to.length) == 0;
-  if (!there && errno == EINPROGRESS) there = ::connect(fd->get(), to.get(), to.length) == 0;
-  if (!there && errno != EALREADY && errno != EINPROGRESS) {
+  const bool there = os::connect_socket(fd->get(), to.get(), to.length);
+  if (!there && errno != EINPROGRESS) {
     return posix_error("cannot connect to " + to_endpoint(to).to_string(), errno);
   }
   return Connecting{std::move(*fd), there};
@@ -305,12 +297,7 @@ std::uint16_t service_port(const std::string& name, const char* protocol) {
   if (name == "http") return 80;
   if (name == "https") return 443;
   if (name == "domain") return 53;
-  servent entry{};
-  servent* found = nullptr;
-  std::array<char, 1024> buffer{};
-  ::getservbyname_r(name.c_str(), protocol, &entry, buffer.data(), buffer.size(), &found);
-  if (found == nullptr) return 0;
-  return ntohs(static_cast<std::uint16_t>(entry.s_port));
+  return os::service_port(name, protocol);
 }
 
 }  // namespace discovery::env

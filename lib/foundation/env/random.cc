@@ -1,7 +1,5 @@
 #include "lib/foundation/env/random.h"
 
-#include <sys/random.h>
-
 #include <bit>
 #include <cerrno>
 #include <cstring>
@@ -11,6 +9,7 @@
 
 #include "lib/foundation/base/uuid.h"
 #include "lib/foundation/env/env.h"
+#include "lib/foundation/os/random.h"
 
 namespace discovery::env {
 
@@ -38,19 +37,8 @@ std::uint64_t SeededRandom::next() {
 
 std::uint64_t SystemRandom::next() {
   if (left_ == 0) {
-    auto* at = reinterpret_cast<unsigned char*>(batch_.data());
-    std::size_t missing = sizeof batch_;
-    while (missing > 0) {
-      // Sizes over 256 bytes may be short or interrupted.
-      const ssize_t got = ::getrandom(at, missing, 0);
-      if (got < 0 && errno != EINTR)
-        throw std::system_error(errno, std::generic_category(),
-                                "failed to get random numbers from the system");
-      if (got > 0) {
-        at += got;
-        missing -= static_cast<std::size_t>(got);
-      }
-    }
+    if (!os::fill_random(std::as_writable_bytes(std::span(batch_))))
+      throw std::system_error(errno, std::generic_category(), "failed to get random numbers from the system");
     left_ = batch_.size();
   }
   return std::exchange(batch_[--left_], 0);

@@ -1,7 +1,5 @@
 #include "lib/foundation/env/system_clock.h"
 
-#include <linux/magic.h>
-#include <sys/statfs.h>
 #include <unistd.h>
 
 #include <chrono>
@@ -9,12 +7,14 @@
 #include <ctime>
 #include <memory>
 
+#include "lib/foundation/os/clock.h"
+
 namespace discovery::env {
 namespace {
 
 class SystemClock final : public Clock {
  public:
-  Duration monotonic() override { return read_clock(CLOCK_BOOTTIME); }
+  Duration monotonic() override { return os::continuous_time(); }
   std::chrono::system_clock::time_point wall() override { return std::chrono::system_clock::now(); }
 };
 

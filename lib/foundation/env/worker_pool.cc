@@ -1,14 +1,6 @@
 #include "lib/foundation/env/worker_pool.h"
 
-#include <sched.h>
-#include <semaphore.h>
-#include <sys/resource.h>
-#include <sys/syscall.h>
-#include <unistd.h>
-
 #include <algorithm>
-#include <cerrno>
-#include <cstdint>
 #include <system_error>
 #include <utility>
 
@@ -18,47 +10,9 @@
 namespace discovery::env {
 namespace {
 
-/// How much less a worker matters to the scheduler than the loop (see nice(2)).
-constexpr int kNiceness = 10;
-
 std::size_t usual_threads() { return std::max(base::usable_processors(), 2U) - 1; }
 
-/// On Linux the priority is each thread's own. Where it can't be lowered, work goes on as it is.
-void yield_to_others() { (void)::setpriority(PRIO_PROCESS, static_cast<id_t>(::gettid()), kNiceness); }
-
-/// Who wakes up waits for the end of a running thread's slice, a millisecond or more, unless his own is
-/// shorter (Linux 6.12; earlier ones go by the priority alone). See sched_setattr(2).
-void ask_for_long_slices() {
-  struct Attributes {
-    std::uint32_t size = sizeof(Attributes), policy = SCHED_OTHER;
-    std::uint64_t flags = 0;
-    std::int32_t nice = kNiceness;
-    std::uint32_t priority = 0;
-    std::uint64_t slice_ns = 100'000'000, deadline = 0, period = 0;
-  } attributes;
-  (void)::syscall(SYS_sched_setattr, 0, &attributes, 0);
-}
-
 }  // namespace
-
-/// Wakes one particular thread. A condition variable would need a third system call for each job, and
-/// libstdc++'s semaphore spins.
-class WorkerPool::Sleeper {
- public:
-  Sleeper() noexcept { ::sem_init(&semaphore_, 0, 0); }
-  ~Sleeper() { ::sem_destroy(&semaphore_); }
-  Sleeper(const Sleeper&) = delete;
-  Sleeper& operator=(const Sleeper&) = delete;
-
-  void sleep() noexcept {
-    while (::sem_wait(&semaphore_) != 0 && errno == EINTR) {
-    }
-  }
-  void wake() noexcept { ::sem_post(&semaphore_); }
-
- private:
-  sem_t semaphore_{};
-};
 
 WorkerPool::WorkerPool(unsigned threads, Priority priority)
     : max_threads_(threads == 0 ? usual_threads() : threads), priority_(priority) {}
@@ -69,7 +23,7 @@ WorkerPool::~WorkerPool() {
     const std::lock_guard lock(mutex_);
     stopping_ = true;
     dropped.swap(waiting_);
-    for (Sleeper* sleeper : sleepers_) sleeper->wake();
+    for (os::Semaphore* sleeper : sleepers_) sleeper->post();
     sleepers_.clear();
   }
   for (std::thread& thread : threads_) thread.join();
@@ -82,10 +36,10 @@ bool WorkerPool::submit(const void* owner, UniqueFunction<void()> work, UniqueFu
   waiting_.push_back({owner, std::move(work), std::move(completed)});
   const std::size_t awake = idle_ - sleepers_.size();  // these look for a job before they sleep
   if (sleepers_.empty() || waiting_.size() <= awake) return true;
-  Sleeper* const sleeper = sleepers_.back();
+  os::Semaphore* const sleeper = sleepers_.back();
   sleepers_.pop_back();
   lock.unlock();
-  sleeper->wake();
+  sleeper->post();
   return true;
 }
 
@@ -111,16 +65,19 @@ void WorkerPool::retire(const void* owner) {
 }
 
 void WorkerPool::serve() {
-  if (priority_ != Priority::kUsual) yield_to_others();
-  if (priority_ == Priority::kBackground) ask_for_long_slices();
-  Sleeper self;
+  if (priority_ == Priority::kBackground) {
+    os::make_background_thread();
+  } else if (priority_ != Priority::kUsual) {
+    os::lower_thread_priority();
+  }
+  os::Semaphore self;
   std::unique_lock lock(mutex_);
   ++idle_;
   while (true) {
     while (!stopping_ && waiting_.empty()) {
       sleepers_.push_back(&self);
       lock.unlock();
-      self.sleep();
+      self.wait();
       lock.lock();
     }
     --idle_;

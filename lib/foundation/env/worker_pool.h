@@ -11,6 +11,8 @@
 
 #include <discovery/async.h>
 
+#include "lib/foundation/os/threads.h"
+
 namespace discovery::env {
 
 /// Threads for long computations, begun one by one as there is work for them: who has none pays nothing. They
@@ -40,15 +42,13 @@ class WorkerPool {
     UniqueFunction<void()> completed;
   };
 
-  class Sleeper;
-
   bool start_thread();
   void serve();
 
   const std::size_t max_threads_;
   const Priority priority_;
-  std::mutex mutex_;                ///< guards all below
-  std::vector<Sleeper*> sleepers_;  ///< idle threads that wait; the last has the warmest cache
+  std::mutex mutex_;                      ///< guards all below
+  std::vector<os::Semaphore*> sleepers_;  ///< idle threads that wait; the last has the warmest cache
   std::condition_variable ended_;
   std::deque<Job> waiting_;
   std::map<const void*, std::size_t> running_;

@@ -38,7 +38,7 @@ bool has_expected_re2_layout() {
 
 /// Empty if there is none. RE2 runs only in the last step, when all of it is known to be of one version.
 std::string find_re2_conflict() {
-  const std::vector<std::string> libraries = base::loaded_objects_named("libre2.so");
+  const std::vector<std::string> libraries = base::loaded_objects_named("libre2.");
   if (libraries.size() > 1) return "the program has loaded both " + libraries[0] + " and " + libraries[1];
 
   // Every version defines the first under the same symbol, while that of the second has changed.

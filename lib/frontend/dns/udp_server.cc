@@ -2,10 +2,7 @@
 
 #include <netinet/in.h>
 #include <poll.h>
-#include <pthread.h>
-#include <sys/eventfd.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 #include <array>
 #include <atomic>
@@ -23,13 +20,13 @@
 #include "lib/foundation/base/signal_mask.h"
 #include "lib/foundation/env/posix.h"
 #include "lib/foundation/env/posix_sockets.h"
+#include "lib/foundation/os/datagrams.h"
+#include "lib/foundation/os/events.h"
+#include "lib/foundation/os/threads.h"
 #include "lib/frontend/dns/message.h"
 
 namespace discovery::dns {
 namespace {
-
-/// Room for the address that a datagram was sent to.
-constexpr std::size_t kControlBytes = CMSG_SPACE(sizeof(in6_pktinfo));
 
 union ClientAddress {
   sockaddr any;
@@ -41,8 +38,8 @@ union ClientAddress {
 struct Client {
   ClientAddress address{};
   socklen_t address_size = 0;
-  std::size_t control_size = 0;
-  alignas(cmsghdr) std::array<char, kControlBytes> control{};
+  decltype(msghdr::msg_controllen) control_size = 0;
+  alignas(cmsghdr) std::array<char, os::kDestinationBytes> control{};
 };
 
 /// The client's IP address, in network order.
@@ -65,11 +62,11 @@ class Batch {
   Batch() {
     for (std::size_t i = 0; i < UdpServer::kBatch; ++i) {
       in_pieces_[i] = {queries_.get() + i * kQueryStride, UdpServer::kMaxQueryBytes};
-      in_[i].msg_hdr.msg_name = &clients_[i].address;
-      in_[i].msg_hdr.msg_iov = &in_pieces_[i];
-      in_[i].msg_hdr.msg_iovlen = 1;
-      out_headers_[i].msg_hdr.msg_iov = &out_pieces_[i];
-      out_headers_[i].msg_hdr.msg_iovlen = 1;
+      in_[i].header.msg_name = &clients_[i].address;
+      in_[i].header.msg_iov = &in_pieces_[i];
+      in_[i].header.msg_iovlen = 1;
+      out_headers_[i].header.msg_iov = &out_pieces_[i];
+      out_headers_[i].header.msg_iovlen = 1;
     }
   }
 
@@ -77,17 +74,17 @@ class Batch {
   /// or -1.
   int receive(int fd, bool with_control) {
     for (std::size_t i = 0; i < received_; ++i) reset(i, with_control);
-    const int count = ::recvmmsg(fd, in_.data(), UdpServer::kBatch, MSG_DONTWAIT, nullptr);
+    const int count = os::receive_messages(fd, in_);
     received_ = count > 0 ? static_cast<std::size_t>(count) : 0;
     return count;
   }
 
-  Bytes query(std::size_t index) const { return {queries_.get() + index * kQueryStride, in_[index].msg_len}; }
-  bool is_cut(std::size_t index) const { return (in_[index].msg_hdr.msg_flags & MSG_TRUNC) != 0; }
+  Bytes query(std::size_t index) const { return {queries_.get() + index * kQueryStride, in_[index].size}; }
+  bool is_cut(std::size_t index) const { return (in_[index].header.msg_flags & MSG_TRUNC) != 0; }
   const Client& client(std::size_t index) {
-    clients_[index].address_size = in_[index].msg_hdr.msg_namelen;
-    clients_[index].control_size = in_[index].msg_hdr.msg_controllen;
-    if (clients_[index].control_size != 0) forget_interface(in_[index].msg_hdr);
+    clients_[index].address_size = in_[index].header.msg_namelen;
+    clients_[index].control_size = in_[index].header.msg_controllen;
+    if (clients_[index].control_size != 0) os::reply_from_destination(in_[index].header);
     return clients_[index];
   }
 
@@ -98,7 +95,7 @@ class Batch {
   /// Takes the first `size` bytes of room() as an answer. `client` stays where it is until send().
   void add(std::size_t size, const Client& client) {
     out_pieces_[count_] = {out_.get() + used_, size};
-    msghdr& header = out_headers_[count_].msg_hdr;
+    msghdr& header = out_headers_[count_].header;
     header.msg_name = const_cast<sockaddr*>(&client.address.any);  // the kernel only reads it
     header.msg_namelen = client.address_size;
     header.msg_control = client.control_size == 0 ? nullptr : const_cast<char*>(client.control.data());
@@ -111,8 +108,7 @@ class Batch {
   std::size_t send(int fd) {
     std::size_t failures = 0;
     for (std::size_t done = 0; done < count_;) {
-      const int sent =
-          ::sendmmsg(fd, out_headers_.data() + done, static_cast<unsigned>(count_ - done), MSG_NOSIGNAL);
+      const int sent = os::send_messages(fd, {out_headers_.data() + done, count_ - done});
       if (sent > 0) {
         done += static_cast<std::size_t>(sent);
       } else if (errno != EINTR) {
@@ -128,23 +124,10 @@ class Batch {
  private:
   /// The kernel shrank these to what it filled in.
   void reset(std::size_t index, bool with_control) {
-    msghdr& header = in_[index].msg_hdr;
+    msghdr& header = in_[index].header;
     header.msg_namelen = sizeof clients_[index].address;
     header.msg_control = with_control ? clients_[index].control.data() : nullptr;
-    header.msg_controllen = with_control ? clients_[index].control.size() : 0;
-  }
-
-  /// An answer comes from the address that was asked, but goes out where the route leads, unless the address
-  /// means something on one link only.
-  static void forget_interface(msghdr& header) {
-    for (cmsghdr* part = CMSG_FIRSTHDR(&header); part != nullptr; part = CMSG_NXTHDR(&header, part)) {
-      if (part->cmsg_level == IPPROTO_IP && part->cmsg_type == IP_PKTINFO) {
-        reinterpret_cast<in_pktinfo*>(CMSG_DATA(part))->ipi_ifindex = 0;
-      } else if (part->cmsg_level == IPPROTO_IPV6 && part->cmsg_type == IPV6_PKTINFO) {
-        auto* info = reinterpret_cast<in6_pktinfo*>(CMSG_DATA(part));
-        if (!IN6_IS_ADDR_LINKLOCAL(&info->ipi6_addr)) info->ipi6_ifindex = 0;
-      }
-    }
+    header.msg_controllen = with_control ? os::kDestinationBytes : 0;
   }
 
   // Not filled with zeroes: what no batch has reached yet takes no memory.
@@ -152,9 +135,9 @@ class Batch {
       std::make_unique_for_overwrite<std::uint8_t[]>(UdpServer::kBatch * kQueryStride);
   std::unique_ptr<std::uint8_t[]> out_ = std::make_unique_for_overwrite<std::uint8_t[]>(kOutBytes);
   std::vector<Client> clients_ = std::vector<Client>(UdpServer::kBatch);
-  std::array<mmsghdr, UdpServer::kBatch> in_{};
+  std::array<os::Message, UdpServer::kBatch> in_{};
   std::array<iovec, UdpServer::kBatch> in_pieces_{};
-  std::array<mmsghdr, UdpServer::kBatch> out_headers_{};
+  std::array<os::Message, UdpServer::kBatch> out_headers_{};
   std::array<iovec, UdpServer::kBatch> out_pieces_{};
   std::size_t received_ = UdpServer::kBatch;  // of the last time; at first, all have to be reset
   std::size_t used_ = 0;
@@ -164,10 +147,8 @@ class Batch {
 /// Whether a socket is bound to all addresses, so that an answer has to say which one it comes from; then
 /// asks the kernel to tell.
 bool ask_for_destination(int fd, const env::Endpoint& at) {
-  const int on = 1;
-  if (at.address == "0.0.0.0") return ::setsockopt(fd, IPPROTO_IP, IP_PKTINFO, &on, sizeof on) == 0;
-  if (at.address == "::") return ::setsockopt(fd, IPPROTO_IPV6, IPV6_RECVPKTINFO, &on, sizeof on) == 0;
-  return false;
+  if (at.address == "0.0.0.0") return os::report_destinations(fd, AF_INET);
+  return at.address == "::" && os::report_destinations(fd, AF_INET6);
 }
 
 }  // namespace
@@ -175,7 +156,8 @@ bool ask_for_destination(int fd, const env::Endpoint& at) {
 /// One thread with its socket.
 class UdpServer::Worker {
  public:
-  Worker(env::UniqueFd socket, env::UniqueFd event, bool wildcard, ResponderSetup setup, LogSink* log)
+  Worker(env::UniqueFd socket, std::unique_ptr<os::Event> event, bool wildcard, ResponderSetup setup,
+         LogSink* log)
       : socket_(std::move(socket)),
         event_(std::move(event)),
         wildcard_(wildcard),
@@ -211,11 +193,7 @@ class UdpServer::Worker {
   }
 
  private:
-  void wake() {
-    const std::uint64_t one = 1;
-    // It fails only when the counter is full, and then the thread wakes anyway.
-    [[maybe_unused]] const auto written = ::write(event_.get(), &one, sizeof one);
-  }
+  void wake() { event_->set(); }
 
   void run();
   void serve_batch();
@@ -228,7 +206,7 @@ class UdpServer::Worker {
   void wait_after_error();
 
   env::UniqueFd socket_;
-  env::UniqueFd event_;
+  std::unique_ptr<os::Event> event_;
   bool wildcard_;
   LogSink* log_;
   std::atomic<bool> stopping_{false};
@@ -242,13 +220,12 @@ class UdpServer::Worker {
 };
 
 void UdpServer::Worker::run() {
-  pthread_setname_np(pthread_self(), "discovery-dns");
-  std::array<pollfd, 2> watched{{{socket_.get(), POLLIN, 0}, {event_.get(), POLLIN, 0}}};
+  os::set_thread_name("discovery-dns");
+  std::array<pollfd, 2> watched{{{socket_.get(), POLLIN, 0}, {event_->handle(), POLLIN, 0}}};
   while (true) {
     if (::poll(watched.data(), watched.size(), -1) < 0 && errno != EINTR) wait_after_error();
     if ((watched[1].revents & POLLIN) != 0) {
-      std::uint64_t count = 0;
-      [[maybe_unused]] const auto got = ::read(event_.get(), &count, sizeof count);
+      event_->clear();
       if (stopping_.load(std::memory_order_acquire)) return;
       take_zone();
       collect();
@@ -312,7 +289,7 @@ void UdpServer::Worker::wait_after_error() {
                 "failed to receive a DNS query: " + std::system_category().message(errno));
   }
   static constexpr int kPauseMs = 100;
-  pollfd event{event_.get(), POLLIN, 0};
+  pollfd event{event_->handle(), POLLIN, 0};
   ::poll(&event, 1, kPauseMs);
 }
 
@@ -332,8 +309,8 @@ Result<std::unique_ptr<UdpServer>> UdpServer::start(const Setup& setup) {
     ::setsockopt(socket->get(), SOL_SOCKET, SO_RCVBUF, &kReceiveBuffer, sizeof kReceiveBuffer);
     server->local_ = env::local_endpoint(socket->get(), setup.at);
     const bool wildcard = ask_for_destination(socket->get(), env::local_endpoint(socket->get()));
-    env::UniqueFd event(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC));
-    if (!event.valid()) return Status(Code::kResourceExhausted, "cannot create an event descriptor");
+    auto event = os::Event::open();
+    if (!event) return Status(Code::kResourceExhausted, "cannot create an event descriptor");
     ResponderSetup responder{setup.zone,     setup.backend,  setup.clock,
                              setup.recursor, setup.seed + i, setup.metrics};
     server->workers_.push_back(std::make_unique<Worker>(std::move(*socket), std::move(event), wildcard,

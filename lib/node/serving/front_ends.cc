@@ -7,9 +7,9 @@
 
 #include "lib/agent/config/connection_limits.h"
 #include "lib/foundation/env/stream_bridge.h"
+#include "lib/foundation/os/process.h"
 #include "lib/net/http2/handler_connection.h"
 #include "lib/node/settings.h"
-#include "lib/node/telemetry/host_facts.h"
 
 namespace discovery::node {
 namespace {
@@ -111,10 +111,10 @@ DescriptorBudget::Usage FrontEnds::descriptor_usage() {
   if (parts_.server_port != nullptr) held += parts_.server_port->connections();
   const std::uint64_t logins = parts_.logins != nullptr ? parts_.logins->under_way() : 0;
   if (const Duration now = parts_.env.clock().monotonic(); now >= measure_at_) {
-    file_limit_ = open_file_limit();
+    file_limit_ = os::open_file_limit();
     if (file_limit_ == 0) file_limit_ = std::numeric_limits<std::uint64_t>::max();
     // It is unknown how many logins have their socket yet, so the earlier value stays if it is possible.
-    const std::uint64_t rest = std::min(std::max(open_files(), held) - held, file_limit_);
+    const std::uint64_t rest = std::min(std::max(os::open_file_count(), held) - held, file_limit_);
     other_files_ = std::clamp(other_files_, rest - std::min(rest, logins), rest);
     // Older kernels have to list the descriptors, so measuring gets a fixed part of the loop's time.
     constexpr int kIntervalPerCost = 50;

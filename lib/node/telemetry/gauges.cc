@@ -1,7 +1,5 @@
 #include "lib/node/telemetry/gauges.h"
 
-#include <sys/sysinfo.h>
-
 #include <cstdint>
 #include <cstdlib>
 #include <utility>

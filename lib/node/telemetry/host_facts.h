@@ -29,9 +29,4 @@ std::optional<diagnosis::DiskSpace> disk_space(const std::string& path);
 /// "amd64", "arm64", or what the system calls it.
 std::string architecture();
 
-/// The soft limit of this process; 0 if it is unknown.
-std::uint64_t open_file_limit();
-/// How many file descriptors this process holds; 0 if that is unknown.
-std::uint64_t open_files();
-
 }  // namespace discovery::node

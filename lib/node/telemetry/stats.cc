@@ -4,6 +4,7 @@
 
 #include "lib/cluster/server/server.h"
 #include "lib/foundation/base/process.h"
+#include "lib/foundation/os/host.h"
 #include "lib/node/telemetry/host_facts.h"
 
 namespace discovery::node {
@@ -100,7 +101,7 @@ Group runtime_group() {
           {"cpu_count", processors},
           {"goroutines", std::to_string(process_facts().threads)},
           {"max_procs", processors},
-          {"os", "linux"},
+          {"os", std::string(os::system_name())},
           {"version", "C++20"}};
 }
 

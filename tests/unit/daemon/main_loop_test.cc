@@ -67,6 +67,7 @@ void say(int pipe, char byte) { [[maybe_unused]] const ssize_t written = write(p
 
 TEST_CASE("the main loop takes signals and tasks one after another", "[signals]") {
   Child child([](int pipe) {
+    MainLoop::ignore_stray_signals();
     auto loop = MainLoop::create();
     if (!loop.ok()) return 99;
     (*loop)->post([&] { say(pipe, 'r'); });
@@ -111,7 +112,7 @@ TEST_CASE("a second signal ends the process at once", "[signals]") {
     if (!loop.ok()) return 99;
     (*loop)->post([&] { say(pipe, 'r'); });
     const int code = (*loop)->run([&](int) { (*loop)->stop(0); });
-    MainLoop::end_at_next_signal();
+    (*loop)->end_at_next_signal();
     say(pipe, 'w');
     while (true) pause();  // something that takes its time
     return code;

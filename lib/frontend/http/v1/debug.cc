@@ -6,10 +6,11 @@
 #include <utility>
 
 #include "lib/foundation/base/go_number.h"
-#include "lib/foundation/base/process.h"
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/foundation/codec/protobuf.h"
 #include "lib/foundation/deflate/gzip.h"
+#include "lib/foundation/os/memory.h"
+#include "lib/foundation/os/threads.h"
 #include "lib/frontend/http/v1/routes.h"
 
 namespace discovery::http::v1 {
@@ -55,7 +56,7 @@ void send_profile(Reply reply, std::string_view type, std::string_view unit, con
 /// What threads have spent since `before`, which is now then.
 Samples spent_since(ThreadTimes& before) {
   Samples spent;
-  for (const auto& [name, time] : base::thread_times())
+  for (const auto& [name, time] : os::thread_times())
     spent[name] = static_cast<std::uint64_t>((time - std::exchange(before[name], time)).count());
   return spent;
 }
@@ -77,12 +78,12 @@ void trace(Context& context, Reply reply, Duration left, ThreadTimes before, std
 void debug_pprof(Request& request, Reply reply) {
   const std::string_view name = request.context.options.enable_debug ? request.tail : "";
   if (name == "heap") {
-    const base::HeapUse heap = base::heap_use();
+    const os::HeapUse heap = os::heap_use();
     return send_profile(std::move(reply), "space", "bytes", {{"in use", heap.used}, {"free", heap.free}});
   }
   if (name == "goroutine") {
     Samples threads;
-    for (const auto& [thread, time] : base::thread_times()) threads[thread] = 1;
+    for (const auto& [thread, time] : os::thread_times()) threads[thread] = 1;
     return send_profile(std::move(reply), "threads", "count", threads);
   }
   if (name != "profile" && name != "trace") {
@@ -96,9 +97,9 @@ void debug_pprof(Request& request, Reply reply) {
   if (!asked.ok() || *asked < 1 || *asked > kLongestProfile)
     return std::move(reply).text(400, "seconds must be 1 to 600");
   const Duration duration = std::chrono::seconds(*asked);
-  if (name == "trace") return trace(request.context, std::move(reply), duration, base::thread_times(), {});
+  if (name == "trace") return trace(request.context, std::move(reply), duration, os::thread_times(), {});
   request.context.later.run_after(duration,
-                                  [reply = std::move(reply), before = base::thread_times()]() mutable {
+                                  [reply = std::move(reply), before = os::thread_times()]() mutable {
                                     send_profile(std::move(reply), "cpu", "nanoseconds", spent_since(before));
                                   });
 }

@@ -9,6 +9,7 @@
 #include "lib/foundation/base/go_number.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/base/user_text.h"
+#include "lib/foundation/os/files.h"
 #include "lib/sdk/api/option_checks.h"
 #include "lib/sdk/backends/driver/instance_table.h"
 #include "lib/sdk/backends/etcd/keys.h"
@@ -92,8 +93,9 @@ std::string credential_versions(const BackendUrl& url, const AgentOptions& optio
        {url.parameter("password_file"), options.token_file, tls.ca_file, tls.cert_file, tls.key_file}) {
     struct stat file {};
     if (path.empty() || ::stat(path.c_str(), &file) != 0 || !S_ISREG(file.st_mode)) continue;
+    const std::timespec changed = os::change_time(file);
     versions += std::to_string(file.st_ino) + ' ' + std::to_string(file.st_size) + ' ' +
-                std::to_string(file.st_ctim.tv_sec) + '.' + std::to_string(file.st_ctim.tv_nsec) + '\n';
+                std::to_string(changed.tv_sec) + '.' + std::to_string(changed.tv_nsec) + '\n';
   }
   return versions;
 }

@@ -280,7 +280,7 @@ TEST_CASE("replaced files are private, and leftovers are not listed") {
   CHECK_FALSE(std::filesystem::exists(path + ".tmp"));
 }
 
-TEST_CASE("a large file is cut down before it ends, unless somebody still has it") {
+TEST_CASE("a large file is cut down before it ends, unless somebody still has it", "[linux_fast]") {
   RealWorld world;
   Files& files = world.server().files();
   const std::string path = world.directory() + "/large", content(std::size_t{3} << 20, 'x');
@@ -323,7 +323,7 @@ TEST_CASE("a large file is cut down before it ends, unless somebody still has it
   }
 }
 
-TEST_CASE("the bulk of a large file does not stay in the system's cache") {
+TEST_CASE("the bulk of a large file does not stay in the system's cache", "[linux_fast]") {
   constexpr std::size_t kPiece = std::size_t{64} << 10, kSize = std::size_t{128} << 20;
   RealWorld world;
   const std::string path = world.directory() + "/large";

@@ -14,6 +14,7 @@
 #include "lib/foundation/env/asio_resolver.h"
 #include "lib/foundation/env/posix_files.h"
 #include "lib/foundation/env/posix_sockets.h"
+#include "lib/foundation/os/files.h"
 #include "tests/unit/foundation/env/world.h"
 
 namespace discovery::env {
@@ -61,6 +62,15 @@ TEST_CASE("Programs run without pidfd_open", "[process][seccomp]") {
     REQUIRE(result.ok());
     CHECK(result->exit_code == 2);
     CHECK(result->output == "bad\n");
+  });
+}
+
+TEST_CASE("Anonymous files work without memfd_create", "[process][seccomp]") {
+  with_failing_call(SYS_memfd_create, ENOSYS, [] {
+    const UniqueFd file(os::open_anonymous_file("test", "x"));
+    char byte = 0;
+    CHECK(::read(file.get(), &byte, 1) == 1);
+    CHECK(byte == 'x');
   });
 }
 
