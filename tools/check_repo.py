@@ -29,7 +29,8 @@ PATTERNS = [
 ]
 # What the patterns would find, and may be there: who uses the value of a failed Result has no way to go on.
 # Cloud auto-join gets its endpoints and credentials from the platform's variables (docs/operators/cloud-join.md).
-ALLOWED = {("lib/foundation/base/status.cc", "std::abort("), ("lib/agent/cloud/variables.cc", "std::getenv(")}
+ALLOWED = {("lib/foundation/base/status.cc", "std::abort("), ("lib/agent/cloud/variables.cc", "std::getenv("),
+           ("lib/foundation/os/plain/posix.cc", "::sigaction(")}  # only reads a disposition
 COMMENT = re.compile(r"^\s*(?://|\*|/\*)")
 EXEMPT = ("tools/check_repo.py", "bench/side_by_side/", "tests/conformance/")
 TEXT = (".h", ".cc", ".py", ".sh", ".cmake", ".txt", "run", "setup", "test", "lint", "build", "format")
@@ -49,6 +50,39 @@ NEEDS_NO_TASK = {
         proxycfg/catalog_proxy xds/stream proxy/proxy proxy/self_registration proxy/sidecar""",
 }
 
+# Only these files may depend on the system (docs/contributors/platforms.md).
+PLATFORM_FILES = ("lib/foundation/os/linux", "lib/foundation/os/darwin.cc", "daemon/portable/")
+PLATFORM_HEADERS = r"""(?:linux|asm|mach|mach-o)/\S+ malloc link elf endian byteswap nss features libproc windows winsock2
+    sys/(?:auxv|epoll|event|eventfd|inotify|prctl|sendfile|signalfd|statfs|syscall|sysctl|sysinfo|timerfd|vfs)"""
+# macOS has fsync and sem_init, but the first is not durable and the second always fails.
+PLATFORM_CALLS = r"""accept4 pipe2 dup3 ppoll (?:recv|send)mmsg fsync fdatasync syncfs sync_file_range (?:posix_)?fallocate
+    posix_fadvise f?statfs statx renameat2 copy_file_range close_range memfd_create mremap eventfd\w* signalfd epoll_\w+
+    timerfd_\w+ inotify_\w+ pidfd_\w+ syscall prctl gettid getrandom getauxval sysinfo get_nprocs sched_[gs]et\w+ \w+_np
+    mallinfo2? mallopt malloc_\w+ dl_iterate_phdr getservby\w+_r sem_init sigtimedwait sigwaitinfo execvpe memrchr
+    [gs]etres[ug]id"""
+PLATFORM_NAMES = r"""SOCK_(?:NONBLOCK|CLOEXEC) TCP_(?:QUICKACK|KEEPIDLE|CORK|USER_TIMEOUT) SO_PEERCRED MSG_MORE POLLRDHUP
+    CLOCK_BOOTTIME MADV_\w+ O_(?:PATH|TMPFILE|DIRECT) F_(?:SETLEASE|SETSIG|FULLFSYNC) SIGPWR SIGRTM(?:IN|AX) environ
+    st_[acm]tim(?:espec)? __(?:linux|unix|APPLE|MACH|ELF|GLIBC|FreeBSD)\w* _WIN(?:32|64)"""
+PLATFORM_SPECIFIC = re.compile(r'<(?:%s)\.h>|(?<![\w.>])(?:%s)\(|\b(?:%s)\b|"/(?:proc|sys)[/"]'
+                               % tuple("|".join(words.split()) for words in (PLATFORM_HEADERS, PLATFORM_CALLS, PLATFORM_NAMES)))
+PLATFORM_ALLOWED = {
+    ("lib/sdk/api/credential_files.cc", "st_ctim"),
+    ("lib/sdk/api/process_exit.cc", "gettid("),
+    ("lib/sdk/resolver/timer_threads.cc", "CLOCK_BOOTTIME"),
+    ("lib/foundation/base/cgroup.cc", '"/proc/'),  # a parser without I/O; a missing file means no quota
+    ("lib/foundation/os/plain/posix.cc", "fsync("),
+}
+
+
+def check_portable(path, lines):
+    """Yields each header, call, constant, path and conditional that belongs to one system."""
+    if not path.startswith(CODE) or not path.endswith((".h", ".cc")) or path.startswith(PLATFORM_FILES):
+        return
+    for number, line in enumerate(lines, 1):
+        for found in PLATFORM_SPECIFIC.findall(re.sub(r"(?:^|\s)//.*", "", line)):
+            if (path, found) not in PLATFORM_ALLOWED:
+                yield number, "%s: not portable; use or extend lib/foundation/os" % found
+
 
 def lacks_task(path, text):
     listed = tuple(f"/{name}.cc" for names in NEEDS_NO_TASK.values() for name in names.split())
@@ -66,6 +100,7 @@ def check_file(path, text):
             yield 1, "%d lines; a public header has less than %d" % (len(lines), MAX_PUBLIC_LINES)
         if path.endswith(".h") and not any(line.strip() == "#pragma once" for line in lines):
             yield 1, "no #pragma once"
+    yield from check_portable(path, lines)
     if lacks_task(path, text):
         yield 1, "recurring work that logs failures must report them to an env::BackgroundTask"
     for places, pattern, why in PATTERNS:
@@ -138,6 +173,10 @@ SELF_TEST = [  # (path, text, number of offences)
     ("lib/foundation/base/a.cc", "std::snprintf(buffer, 3, \"\");\nslots.signal(3);\n", 0),
     ("daemon/main.cc", 'std::getenv("X"); std::exit(1); std::puts("");\n', 0),
     ("include/discovery/a.h", "#pragma once\n" + "\n" * 299, 1),
+    ("daemon/a.cc", '#include <sys/eventfd.h>\n#ifdef __APPLE__\n::fsync(open("/proc/self"));\nfile.st_mtim;\n', 5),
+    ("daemon/a.cc", '#include <sys/stat.h>\nos::sync_file(fd);  // not fsync()\nget("/v1/sys/mounts");\n', 0),
+    ("lib/foundation/os/linux.cc", "::gettid();\n", 0),
+    ("lib/foundation/os/plain/posix.cc", "::gettid();\n", 1),
     ("include/discovery/a.h", "int x;\n", 1),
     ("lib/node/a.cc", "timer_->start(pause, retry);\nlog(Level::kWarn, cause);\n", 1),
     ("tests/unit/foundation/base/a_test.cc", 'TEST_CASE("a", "[!mayfail]") {}\nTEST_CASE("b", "[.]") {}\n', 2),
