@@ -66,9 +66,6 @@ PLATFORM_NAMES = r"""SOCK_(?:NONBLOCK|CLOEXEC) TCP_(?:QUICKACK|KEEPIDLE|CORK|USE
 PLATFORM_SPECIFIC = re.compile(r'<(?:%s)\.h>|(?<![\w.>])(?:%s)\(|\b(?:%s)\b|"/(?:proc|sys)[/"]'
                                % tuple("|".join(words.split()) for words in (PLATFORM_HEADERS, PLATFORM_CALLS, PLATFORM_NAMES)))
 PLATFORM_ALLOWED = {
-    ("lib/sdk/api/credential_files.cc", "st_ctim"),
-    ("lib/sdk/api/process_exit.cc", "gettid("),
-    ("lib/sdk/resolver/timer_threads.cc", "CLOCK_BOOTTIME"),
     ("lib/foundation/base/cgroup.cc", '"/proc/'),  # a parser without I/O; a missing file means no quota
     ("lib/foundation/os/plain/posix.cc", "fsync("),
 }

@@ -9,6 +9,8 @@
 #include <system_error>
 #include <utility>
 
+#include "lib/foundation/os/files.h"
+
 namespace discovery::api {
 namespace {
 
@@ -19,8 +21,9 @@ std::string file_versions(const std::set<std::string>& paths) {
     if (path.empty()) continue;
     struct stat file {};
     if (::stat(path.c_str(), &file) == 0 && !S_ISREG(file.st_mode) && !S_ISDIR(file.st_mode)) return {};
+    const std::timespec changed = os::change_time(file);
     versions += std::to_string(file.st_ino) + ' ' + std::to_string(file.st_size) + ' ' +
-                std::to_string(file.st_ctim.tv_sec) + '.' + std::to_string(file.st_ctim.tv_nsec) + '\n';
+                std::to_string(changed.tv_sec) + '.' + std::to_string(changed.tv_nsec) + '\n';
   }
   return versions;
 }

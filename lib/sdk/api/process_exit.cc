@@ -16,6 +16,7 @@
 
 #include "lib/foundation/base/exiting.h"
 #include "lib/foundation/base/fork_mark.h"
+#include "lib/foundation/os/threads.h"
 #include "lib/net/tls/cleanup.h"
 #include "lib/sdk/api/mode_stack.h"
 
@@ -123,7 +124,7 @@ void add_exit_handling(std::shared_ptr<AgentCore> core, node::StackThread& threa
                        std::shared_ptr<ObserverQueue> changes) {
   [[maybe_unused]] static const int registered = std::atexit(flush_live_agents);
   tls::call_before_cleanup(stop_live_agents);
-  if (changes && ::gettid() == ::getpid()) {
+  if (changes && os::is_main_thread()) {
     thread_local const ExitOnMainThread guard;
   }
   (void)core->post([agent = std::weak_ptr(core), &thread] {

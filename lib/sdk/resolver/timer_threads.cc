@@ -12,7 +12,7 @@
 
 #include "lib/foundation/base/fork_mark.h"
 #include "lib/foundation/base/signal_mask.h"
-#include "lib/foundation/env/system_clock.h"
+#include "lib/foundation/os/clock.h"
 
 namespace discovery::resolver {
 namespace {
@@ -152,7 +152,7 @@ class TimerThreads final : public TimerClock {
     if (!process_.inherited()) queue_->end();
   }
 
-  Duration monotonic() override { return env::read_clock(CLOCK_BOOTTIME); }
+  Duration monotonic() override { return os::continuous_time(); }
   std::chrono::system_clock::time_point wall() override { return std::chrono::system_clock::now(); }
   void after(Duration delay, std::function<void()> task, std::stop_token obsolete) override {
     if (!process_.inherited()) queue_->add(delay, std::move(task), std::move(obsolete));
