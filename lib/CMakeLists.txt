@@ -107,5 +107,5 @@ discovery_module(node BACKEND DEPENDS audit auth base ca client cloud codec conf
 # Separate objects, so that only hosts that use the simulator link them.
 set_source_files_properties(sdk/embedded/fixture.cc sdk/embedded/sim_scheduler.cc sdk/embedded/simulation.cc
                             PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-discovery_module(sdk/embedded BACKEND DEPENDS api audit base cloud config dial env filter health local metrics model node probes proxy proxycfg
+discovery_module(sdk/embedded BACKEND DEPENDS api audit base cloud config dial env filter health http1 local metrics model node probes proxy proxycfg
                  raft remote resolver rpc sim stack tls)
