@@ -41,7 +41,7 @@ struct ReadOptions {
 };
 template <class Archive, codec::Described<ReadOptions> R>
 void describe(Archive& archive, R& options) {
-  constexpr codec::FieldOptions kOmitted{.omit_empty = true};
+  const codec::FieldOptions kOmitted{.omit_empty = true};
   archive.field("AllowStale", options.stale, kOmitted);
   archive.field("Datacenter", options.datacenter, kOmitted);
   archive.field("Filter", options.filter, kOmitted);

@@ -370,7 +370,7 @@ struct MethodRow {
 };
 template <class Archive>
 void describe(Archive& archive, const MethodRow& row) {
-  constexpr codec::FieldOptions kOmitted{.omit_empty = true};
+  const codec::FieldOptions kOmitted{.omit_empty = true};
   archive.field("Name", row.method.name);
   archive.field("Type", row.method.type);
   archive.field("DisplayName", row.method.display_name, kOmitted);

@@ -87,7 +87,7 @@ const Shape& source_shape();
 
 template <class Archive, codec::Described<Intention> R>
 void describe(Archive& archive, R& intention) {
-  constexpr codec::FieldOptions kOmitted{.omit_empty = true};
+  const codec::FieldOptions kOmitted{.omit_empty = true};
   std::string name_space = "default";
   if constexpr (codec::TellsNone<Archive> || !std::is_const_v<R>) {  // as Go's bytes
     if (!std::is_const_v<R> || !intention.created_at.empty()) archive.time("CreatedAt", intention.created_at);

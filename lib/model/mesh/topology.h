@@ -36,7 +36,7 @@ struct GatewayService {
 
 template <class Archive, codec::Described<GatewayService> R>
 void describe(Archive& archive, R& row) {
-  constexpr codec::FieldOptions kOmitted{.omit_empty = true};
+  const codec::FieldOptions kOmitted{.omit_empty = true};
   ServiceKey gateway{row.gateway}, service{row.service};
   archive.field("Gateway", gateway);
   archive.field("Service", service);

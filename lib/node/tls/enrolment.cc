@@ -348,7 +348,7 @@ void IssuedCertificate::on_answer(const model::Answer& authority) {
 namespace {
 
 std::string as_file(const rpc::AgentSettings& settings) {
-  constexpr codec::FieldOptions kIfSaid{.omit_empty = true};
+  const codec::FieldOptions kIfSaid{.omit_empty = true};
   std::string json;
   codec::JsonWriter writer(json, codec::JsonStyle::kPretty);
   const auto stanza = [&](std::string_view name) {

@@ -30,7 +30,7 @@ struct KindNames {
   std::string_view name;     ///< of its name; empty: it is not asked for by that
   std::string_view reply;    ///< of one record
   std::string_view records;  ///< of several
-  std::string_view ids{};    ///< of their IDs; empty: they are not asked for by those
+  std::string_view ids;      ///< of their IDs; empty: they are not asked for by those
 };
 template <class Record>
 constexpr KindNames kNames{};
@@ -41,9 +41,10 @@ constexpr KindNames kNames<AclPolicy>{"Policy", "PolicyID", "PolicyName", "Polic
 template <>
 constexpr KindNames kNames<AclRole>{"Role", "RoleID", "RoleName", "Role", "Roles", "RoleIDs"};
 template <>
-constexpr KindNames kNames<AuthMethod>{"AuthMethod", "AuthMethodName", "", "AuthMethod", "AuthMethods"};
+constexpr KindNames kNames<AuthMethod>{"AuthMethod", "AuthMethodName", "", "AuthMethod", "AuthMethods", ""};
 template <>
-constexpr KindNames kNames<BindingRule>{"BindingRule", "BindingRuleID", "", "BindingRule", "BindingRules"};
+constexpr KindNames kNames<BindingRule>{"BindingRule", "BindingRuleID", "",
+                                        "BindingRule", "BindingRules",  ""};
 
 // Changes.
 

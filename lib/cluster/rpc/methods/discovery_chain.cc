@@ -20,7 +20,7 @@ template <>
 struct QueryFields<model::CompileChain> {
   template <class Archive, class R>
   static void describe(Archive& archive, R& query) {
-    constexpr codec::FieldOptions kOmitted{.omit_empty = true};
+    const codec::FieldOptions kOmitted{.omit_empty = true};
     model::MeshGateway gateway{query.mesh_gateway};
     archive.field("Name", query.service);
     archive.field("EvaluateInDatacenter", query.datacenter, kOmitted);

@@ -64,7 +64,7 @@ void write_stream_status(codec::JsonWriter& writer, const model::StreamStatus& s
 }
 
 void write_peering(codec::JsonWriter& writer, const model::Peering& peering) {
-  constexpr codec::FieldOptions kOptional{.omit_empty = true};
+  const codec::FieldOptions kOptional{.omit_empty = true};
   writer.begin_object();
   writer.field("ID", peering.id);
   writer.field("Name", peering.name);
