@@ -89,7 +89,10 @@ struct PreparedQuerySpec {
   std::string service{};
   std::vector<std::string> tags{};  ///< all must match; "!tag" excludes
   bool passing_only = false;        ///< also exclude instances with a warning
-  std::string near{};               ///< sort by round-trip time from this node, "_agent" or "_ip"
+#pragma push_macro("near")          // of <windows.h>
+#undef near
+  std::string near{};  ///< sort by round-trip time from this node, "_agent" or "_ip"
+#pragma pop_macro("near")
   QueryFailover failover{};
   Labels node_meta{};
   Labels service_meta{};

@@ -57,7 +57,10 @@ struct ServiceSpec {
 struct Lookup {
   bool passing_only = true;         ///< only instances whose own and node checks all pass, or protected ones
   std::vector<std::string> tags{};  ///< only instances that have all of these
-  std::string near{};               ///< sort by round-trip time from this node; "_agent": the agent's
+#pragma push_macro("near")          // of <windows.h>
+#undef near
+  std::string near{};  ///< sort by round-trip time from this node; "_agent": the agent's
+#pragma pop_macro("near")
   Read read{};
   /// Finds where the service accepts mesh connections: native instances, sidecars and terminating gateways.
   bool connect{};
