@@ -187,7 +187,7 @@ interface Note {
 }
 
 /** What has been done, for some seconds; with the way back, if there is one. */
-export class Notes extends Component<{}, { notes: Note[] }> {
+export class Notes extends Component<object, { notes: Note[] }> {
   static shown: Notes | null = null;
   private static numbers = 0;
   state = { notes: [] as Note[] };
@@ -198,11 +198,11 @@ export class Notes extends Component<{}, { notes: Note[] }> {
   /** Without `lifetime` (in milliseconds) it stays until it is dismissed. New notes displace only those without actions. */
   add(text: string, actions: Action[], lifetime?: number) {
     const note = { number: ++Notes.numbers, text, actions };
-    this.setState({ notes: [...this.state.notes.filter((other, at, all) => other.actions.length > 0 || at >= all.length - 3), note] });
+    this.setState(({ notes }) => ({ notes: [...notes.filter((other, at) => other.actions.length > 0 || at >= notes.length - 3), note] }));
     if (lifetime) setTimeout(() => this.drop(note), lifetime);
   }
   private drop(note: Note) {
-    this.setState({ notes: this.state.notes.filter((other) => other !== note) });
+    this.setState(({ notes }) => ({ notes: notes.filter((other) => other !== note) }));
   }
   render() {
     return (

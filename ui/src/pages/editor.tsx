@@ -146,7 +146,7 @@ export class Editor extends View<{ name: string }, State> {
     const showsHistory = missing || here().query.has("history");
     const dirty = draft !== null && !saved;
     const head = [
-      <div class="pane-head" data-unsaved={dirty}>
+      <div class="pane-head" data-unsaved={dirty || null}>
         <h2 class="cut">{name}</h2>
         <Copy text={name} what="the key name" />
         {this.permission("key", "write", name).value === false && <span class="badge">read-only</span>}
@@ -254,7 +254,7 @@ export class NewKey extends View<{ folder: string }, { name: string; text: strin
     return (
       <div class="pane editor">
         <div class="pane-head">
-          <h2 data-unsaved={text !== ""}>New key</h2>
+          <h2 data-unsaved={text !== "" || null}>New key</h2>
         </div>
         <label>
           Name
