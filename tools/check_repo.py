@@ -153,7 +153,8 @@ def check_tree(root):
 
 def check_packages(setup, page):
     """Yields each package that scripts/setup installs and docs/contributors/dependencies.md does not name."""
-    for packages in re.findall(r"packages\+?=\((.*?)\n?\)", setup, re.DOTALL):
+    apt_column = re.findall(r"^(?:daemon|ui|tests|optional) +\S+ +(\w\S*)", setup, re.MULTILINE)
+    for packages in apt_column + re.findall(r"packages\+?=\((.*?)\n?\)", setup, re.DOTALL):
         for package in re.sub(r"#.*|\"[^\"]*\"", "", packages).split():
             if "`%s`" % package not in page:
                 yield "docs/contributors/dependencies.md: does not name %s, which scripts/setup installs" % package
@@ -187,7 +188,7 @@ def self_test():
         if len(got) != expected:
             failed += 1
             print("%s\n%s  expected %d offences, got %d: %s" % (path, text[:200], expected, len(got), got))
-    got = list(check_packages('packages=(\n  a b # two\n)\nci=1\n  x || ci_packages+=(c d)\npackages+=("${ci[@]}")\n',
+    got = list(check_packages('ui <b.h> b e\nui f - f\npackages=(\n  a # one\n)\n  x || ci_packages+=(c d)\npackages+=("${ci[@]}")\n',
                               "`a`, `c` and b"))
     if len(got) != 2 or "name b," not in got[0] or "name d," not in got[1]:
         failed += 1
