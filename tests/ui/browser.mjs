@@ -132,6 +132,18 @@ const tests = {
     await close(second);
   },
 
+  async "an unchanged key is left without a question"(agent) {
+    await agent.put("/v1/kv/untouched", "one");
+    for (const path of ["kv/untouched/edit", "kv/box/create"]) {
+      const page = await open(agent.port, path);
+      await page.getByRole("textbox", { name: "Value" }).waitFor();
+      await page.locator("nav a[href$='/nodes']").click();
+      await page.waitForURL("**/nodes"); // Playwright would decline a confirmation
+      await close(page);
+    }
+    await agent.ask("DELETE", "/v1/kv/untouched");
+  },
+
   async "keys are created, checked, moved, deleted and brought back"(agent) {
     const page = await open(agent.port, "kv/box/create");
     await page.getByRole("textbox", { name: "Name" }).fill("box/a.json");
