@@ -22,8 +22,8 @@ if [[ $page != *app.js* ]]; then
   exit 1
 fi
 trap - EXIT
-kill -INT $agent
-wait $agent
+kill $agent
+wait $agent || true # like Consul, it exits with 1 unless it has left the cluster
 
 (
   source scripts/environment.sh
