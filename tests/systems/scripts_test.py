@@ -7,6 +7,7 @@ import os
 import pty
 import select
 import shutil
+import signal
 import subprocess
 import tempfile
 import unittest
@@ -35,14 +36,14 @@ cp bin/ninja build/conda/bin/cmake"""
 
 class ScriptsTest(unittest.TestCase):
     def setUp(self) -> None:
-        self.root = Path(tempfile.mkdtemp(prefix="a checkout ")).resolve()
-        self.addCleanup(shutil.rmtree, self.root)
+        self.root = Path(tempfile.mkdtemp()).resolve() / "a checkout"
+        self.addCleanup(shutil.rmtree, self.root.parent)
         for name in ("scripts/setup", "scripts/build", "scripts/run", "scripts/test", "scripts/environment.sh", "environment.yml",
                      "ui/package.json", "ui/package-lock.json"):
             self.write(name, (ROOT / name).read_text().replace("/nodejs/preact", "/nodejs/absent"))
         for name in PROGRAMS:
             self.tool(name, "echo version 10.1")
-        for name in ("bash", "env", "awk", "sed", "grep", "sort", "cut", "dirname", "mkdir", "cp", "rm", "true"):
+        for name in ("bash", "env", "awk", "sed", "grep", "sort", "cut", "dirname", "mkdir", "cp", "mv", "rm", "true"):
             (self.root / "bin" / name).symlink_to(str(shutil.which(name)))
         self.tool("g++", COMPILER)
         self.tool("apt-get", MANAGER)
@@ -74,6 +75,15 @@ class ScriptsTest(unittest.TestCase):
     def calls(self) -> str:
         """The commands of the last script."""
         return (self.root / "log").read_text().replace(f"{self.root}/", "")
+
+    def move(self, name: str) -> None:
+        self.root = self.root.rename(self.root.with_name(name))
+        self.environment.update(PATH=str(self.root / "bin"), LOG=str(self.root / "log"))
+
+    def create_environment(self) -> None:
+        self.move("checkout")
+        self.tool("micromamba", CONDA)
+        self.script("setup", "--conda")
 
     def need_password(self) -> None:
         self.write("absent", "re2.h")
@@ -148,6 +158,7 @@ class ScriptsTest(unittest.TestCase):
         self.assertIn("any_invocable.h> (package libabsl-dev)", self.script("run", status=1))
 
     def test_an_old_tool_is_named_or_replaced(self) -> None:
+        self.move("checkout")
         self.tool("cmake", "echo cmake version 3.9.6")
         self.assertIn("cmake>=3.22 (found 3.9)", self.script("run", status=1))
         self.tool("conda", CONDA)
@@ -157,6 +168,7 @@ class ScriptsTest(unittest.TestCase):
         self.assertFalse((self.root / "build/quick/CMakeCache.txt").exists())
 
     def test_without_root_the_environment_follows_its_file(self) -> None:
+        self.move("checkout")
         self.need_password()
         self.tool("micromamba", CONDA + "; exit 1")
         self.assertIn("could not create", self.script("setup", status=1))
@@ -168,6 +180,63 @@ class ScriptsTest(unittest.TestCase):
         self.write("environment.yml", "changed")
         self.script("setup")
         self.assertIn("env create", self.calls())
+
+    def test_the_environment_refuses_a_path_with_spaces(self) -> None:
+        self.tool("micromamba", CONDA)
+        self.assertIn("path with spaces", self.script("setup", "--conda", status=1))
+        self.assertNotIn("micromamba", self.calls())
+
+    def test_a_moved_checkout_gets_a_new_environment(self) -> None:
+        self.create_environment()
+        self.move("elsewhere")
+        self.script("setup")
+        self.assertIn("env create", self.calls())
+
+    def test_a_failed_update_keeps_the_environment(self) -> None:
+        self.create_environment()
+        self.write("environment.yml", "changed")
+        self.tool("micromamba", "mkdir build/conda; exit 1")
+        self.script("setup", status=1)
+        self.assertTrue((self.root / "build/conda/bin/cmake").exists())
+        self.tool("micromamba", CONDA)
+        self.script("setup")
+        self.assertIn("env create", self.calls())
+        self.assertFalse((self.root / "build/conda.old").exists())
+
+    def test_a_new_environment_rebuilds_everything(self) -> None:
+        self.create_environment()
+        self.write("build/quick/CMakeCache.txt", f"CMAKE_COMMAND:INTERNAL={self.root}/build/conda/bin/cmake")
+        self.write("build/quick/.ninja_log", "")
+        self.assertNotIn("from scratch", self.script("build", "quick"))
+        os.utime(self.root / "build/quick/CMakeCache.txt", (0, 0))
+        self.assertIn("from scratch", self.script("build", "quick"))
+        self.assertFalse((self.root / "build/quick/.ninja_log").exists())
+
+    def test_an_interrupt_starts_nothing_else(self) -> None:
+        # In a background job SIGINT is ignored, and the script would inherit that.
+        self.addCleanup(signal.signal, signal.SIGINT, signal.signal(signal.SIGINT, signal.default_int_handler))
+        self.move("checkout")
+        self.need_password()
+        self.tool("micromamba", CONDA)
+        self.tool("sudo", f"{shutil.which('sleep')} 0.1; kill -INT $PPID; exit 1")
+        self.script("setup", status=130)
+        self.assertNotIn("micromamba", self.calls())
+
+    def test_apt_provides_preact_even_with_npm(self) -> None:
+        self.write("absent", "re2.h")
+        self.script("setup")
+        self.assertIn("recommends node-preact\n", self.calls())
+
+    def test_missing_tools_of_the_web_interface_name_its_switch(self) -> None:
+        self.remove("esbuild", "apt-get")
+        self.assertIn("DISCOVERY_BUILD_UI=OFF", self.script("run", status=1))
+        self.remove("ninja")
+        self.assertNotIn("DISCOVERY_BUILD_UI", self.script("run", status=1))
+
+    def test_the_tests_stop_at_once_on_macos(self) -> None:
+        self.tool("uname", "echo Darwin")
+        self.assertIn("need Linux", self.script("test", status=1))
+        self.assertNotIn("cmake", self.calls())
 
     def test_the_web_interface_is_left_out_only_on_request(self) -> None:
         self.tool("npm", "exit 1")
