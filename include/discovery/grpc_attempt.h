@@ -168,8 +168,9 @@ class GrpcAttempt {
         send();
       });
     }
-    began_connecting_ = GrpcConnector::is_connecting(connector_.state());
-    if (began_connecting_ && attempt_.connect_timeout > Duration::zero()) {
+    watched_ =
+        attempt_.connect_timeout > Duration::zero() && GrpcConnector::is_connecting(connector_.state());
+    if (watched_) {
       connector_.await(attempt_.connect_timeout, {}, [unreachable = unreachable_](auto state) mutable {
         if (GrpcConnector::is_connecting(state)) unreachable.request_stop();
       });
@@ -197,9 +198,13 @@ class GrpcAttempt {
     } else if (cut_short) {
       status = {::grpc::UNAVAILABLE, "cannot connect to " + attempt_.instance->address + ":" +
                                          std::to_string(attempt_.instance->port)};
-      attempt_.outcome = never_connected() ? AttemptOutcome::kNotExecuted : AttemptOutcome::kTransient;
-    } else if (status.error_code() == ::grpc::DEADLINE_EXCEEDED && never_connected()) {
-      attempt_.outcome = AttemptOutcome::kNotExecuted;
+      const bool unsent = unsent_ || connector_.state() == GRPC_CHANNEL_CONNECTING;
+      attempt_.outcome = unsent ? AttemptOutcome::kNotExecuted : AttemptOutcome::kTransient;
+    } else if (status.error_code() == ::grpc::DEADLINE_EXCEEDED) {
+      if (unsent_) attempt_.outcome = AttemptOutcome::kNotExecuted;
+      if (watched_ && attempt_.connect_timeout == attempt_.timeout &&
+          GrpcConnector::is_connecting(connector_.state()))
+        attempt_.outcome = AttemptOutcome::kTransient;
     }
     if (!status.ok()) read_pushback(status);
     if (!status.ok() && own_deadline_ <= std::chrono::system_clock::now())
@@ -212,10 +217,6 @@ class GrpcAttempt {
     ::grpc::ClientContext* context;
     void operator()() const { context->TryCancel(); }
   };
-
-  bool never_connected() const {
-    return unsent_ || (began_connecting_ && connector_.state() == GRPC_CHANNEL_CONNECTING);
-  }
 
   Duration connect_limit() const {
     const Duration left = std::clamp<std::chrono::system_clock::duration>(
@@ -245,8 +246,8 @@ class GrpcAttempt {
   const std::stop_callback<Cancel> by_caller_{stops_[0], Cancel{context_.get()}};
   const std::stop_callback<Cancel> by_operation_{stops_[1], Cancel{context_.get()}};
   const std::stop_callback<Cancel> by_connector_{unreachable_.get_token(), Cancel{context_.get()}};
-  bool began_connecting_ = false;  ///< the RPC started while the channel was connecting
-  bool unsent_ = false;            ///< the context was cancelled before the RPC started
+  bool watched_ = false;  ///< the RPC started while the channel was connecting
+  bool unsent_ = false;   ///< the context was cancelled before the RPC started
 };
 
 }  // namespace discovery::inline v0::detail

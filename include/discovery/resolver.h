@@ -106,6 +106,7 @@ struct ResolverStats {
   std::uint64_t refused_hedges{};  ///< those that the budget did not allow
   std::uint64_t picks{};           ///< uses of pick(), which `calls` and `failures` leave out
   std::uint64_t ejections{};
+  std::uint64_t unobserved_attempts{};  ///< made while the observer blocked all of its threads
 };
 
 /// Balances calls across the instances in a Watch or another source of views.

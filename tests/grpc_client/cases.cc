@@ -217,8 +217,6 @@ void dead_hosts() {
     expect(status.error_message().starts_with("cannot connect") && last.number == 3,
            "a connect timeout applies");
     expect(last.outcome == discovery::AttemptOutcome::kNotExecuted, "it leaves the RPC unsent");
-    (void)client.call(echo, {.timeout = 20ms, .retry = {.idempotent = idempotent}, .final_attempt = &last});
-    expect(last.outcome == discovery::AttemptOutcome::kNotExecuted, "so does a deadline while connecting");
     auto call = client.call_async<ByteBuffer>(echo_async(), {.retry = {.idempotent = idempotent}});
     std::stop_source stop = call.stop_source();
     auto result = call.future();

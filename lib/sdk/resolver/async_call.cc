@@ -84,6 +84,7 @@ struct Resolver::AsyncCall : std::enable_shared_from_this<AsyncCall> {
     std::unique_ptr<StopLink> link;           // from `stop_attempts`; null in a grace period
     Evidence evidence = Evidence::kNone;      // in case it is stopped
     bool skipped = false;                     // the function was not called
+    bool observed = true;
     bool ended = false;
   };
 
@@ -155,26 +156,44 @@ struct Resolver::AsyncCall : std::enable_shared_from_this<AsyncCall> {
     if (open + pauses == 0) decide(std::move(lock));
   }
 
-  /// Runs `task` on a thread of the resolver if the observer may block. False: the caller has to do the work.
-  template <class Task>
-  bool offload(Task task) noexcept {
-    return offloads_observer && set_timer(*owner->threads, {}, std::move(task), {});
+  /// Reports the attempt's start, or its end if it has ended.
+  void notify(Started& started) const {
+    started.ended ? state.observe_end(started) : state.observe_start(started);
   }
 
-  /// Runs `notify`, which calls the observer, and then `resume`, which must keep this call alive.
-  template <class Notify, class Resume>
-  void observe(Notify notify, Resume resume) {
+  void notify_later(Started& started) {
+    if (!offloads_observer) return notify(started);
+    if (!started.observed) return;
+    owner->observer_slots.run_later([self = shared_from_this(), &started] { self->notify(started); });
+  }
+
+  /// If the observer blocks all of its threads, it misses a new attempt, and sees an end late.
+  void notify_in_slot(Started& started, resolver::ObserverSlots::Steady::time_point since) {
+    if (!started.observed) return;
+    if (owner->observer_slots.enter(since)) {
+      notify(started);
+      return owner->observer_slots.leave();
+    }
+    if (started.ended) return notify_later(started);
+    started.observed = false;
+    owner->count(&ResolverStats::unobserved_attempts);
+  }
+
+  /// Notifies the observer and then runs `resume`, which must keep this call alive.
+  template <class Resume>
+  void observe(Started& started, Resume resume) {
     if (!offloads_observer) {
-      notify();
+      notify(started);
       return resume();
     }
     // The wait releases the call, and so the caller's function, on the thread that resumes it.
     const auto wait = std::make_shared<AsyncWait>(std::move(resume));
-    const auto task = [notify, wait, host = owner->options.timers] {
-      notify();
+    const auto task = [this, &started, wait, host = owner->options.timers,
+                       since = resolver::ObserverSlots::Steady::now()] {
+      notify_in_slot(started, since);
       if (!host || !wait->end_after(*host, {})) wait->end();
     };
-    if (!offload(task)) task();
+    if (!set_timer(*owner->threads, {}, task, {})) task();
   }
 
   void start(Lock lock, std::unique_ptr<Started> added) {
@@ -190,8 +209,7 @@ struct Resolver::AsyncCall : std::enable_shared_from_this<AsyncCall> {
     }
     ++open;
     lock.unlock();
-    observe([this, &started] { state.observe_start(started); },
-            [self, &started, stop, is_last] { self->send(started, stop, is_last); });
+    observe(started, [self, &started, stop, is_last] { self->send(started, stop, is_last); });
   }
 
   void send(Started& started, const std::stop_token& stop, bool is_last) {
@@ -244,7 +262,8 @@ struct Resolver::AsyncCall : std::enable_shared_from_this<AsyncCall> {
   void ended(Started& started, Status status, std::shared_ptr<void> value) {
     const auto self = shared_from_this();
     Lock lock(mutex);
-    if (std::exchange(started.ended, true)) return;  // it had thrown, and yet it calls
+    if (started.ended) return;  // it had thrown, and yet it calls
+    started.ended = true;
     const Evidence evidence = started.skipped ? Evidence::kNone : started.evidence;
     const bool is_late = decided;
     if (!is_late) ++busy;
@@ -254,13 +273,10 @@ struct Resolver::AsyncCall : std::enable_shared_from_this<AsyncCall> {
     } else {
       state.end(started, std::move(status), !is_late);
     }
-    if (is_late) {
-      if (!offload([self, &started] { self->state.observe_end(started); })) state.observe_end(started);
-      return;
-    }
-    observe(
-        [this, &started] { state.observe_end(started); },
-        [self, &started, value = std::move(value)]() mutable { self->proceed(started, std::move(value)); });
+    if (is_late) return notify_later(started);
+    observe(started, [self, &started, value = std::move(value)]() mutable {
+      self->proceed(started, std::move(value));
+    });
   }
 
   /// Retries or decides after an attempt.

@@ -68,9 +68,8 @@ void CallState::limit(OpenAttempt& open) const {
 /// calls. So such a call suspends it, and a call that times out in another way restores it.
 void CallState::note_timeout(const CallAttempt& failed, Duration now) {
   constexpr Duration kSuspension = std::chrono::minutes(1);
-  const bool unsent = failed.outcome == AttemptOutcome::kNotExecuted;
   if (plan_.expired(now)) {
-    resolver_.slow_connects_until = unsent && cut_short_ ? now + kSuspension : Duration::min();
+    resolver_.slow_connects_until = cut_short_ ? now + kSuspension : Duration::min();
   } else if (plan_.cut_short(failed)) {
     cut_short_ = true;
   }

@@ -52,6 +52,7 @@ struct MetricWriter {
     counter("refused_retries", stats.refused_retries);
     counter("hedges", stats.hedges);
     counter("refused_hedges", stats.refused_hedges);
+    counter("unobserved_attempts", stats.unobserved_attempts);
     counter("failovers", stats.failovers);
     counter("ejections", stats.ejections);
   }

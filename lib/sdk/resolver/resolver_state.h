@@ -13,6 +13,7 @@
 #include "lib/foundation/balance/retry_budget.h"
 #include "lib/foundation/base/draw.h"
 #include "lib/foundation/base/fork_mark.h"
+#include "lib/sdk/resolver/observer_slots.h"
 #include "lib/sdk/resolver/retry_plan.h"
 #include "lib/sdk/resolver/virtual_time.h"
 
@@ -113,6 +114,7 @@ class ResolverState {
   const std::vector<Resolver::Source> sources;                ///< by tier
   const std::shared_ptr<resolver::VirtualTime> virtual_time;  ///< null unless `timers` are simulated
   const std::shared_ptr<TimerClock> threads;  ///< the resolver's own, on which a task may block
+  resolver::ObserverSlots observer_slots{*threads};
   const std::shared_ptr<TimerClock> timers;
   const std::shared_ptr<Clock> clock;
   /// Made in advance, because Lease::done() must not allocate.

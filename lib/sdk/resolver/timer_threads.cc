@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <chrono>
 #include <condition_variable>
-#include <cstdint>
 #include <exception>
 #include <map>
 #include <mutex>
@@ -43,9 +42,7 @@ class TimerQueue : public std::enable_shared_from_this<TimerQueue> {
   }
 
  private:
-  /// Threads beyond these start only while all others block, and end when they are idle.
-  static constexpr std::size_t kKeptThreads = 64;
-  static constexpr Duration kBlockedAfter = std::chrono::milliseconds(1);
+  static constexpr std::size_t kMaxIdleThreads = 64;
   static constexpr std::size_t kMinSweep = 64;
   static constexpr Duration kMaxDelay = std::chrono::hours(24 * 365);  // the due time must not overflow
 
@@ -66,18 +63,6 @@ class TimerQueue : public std::enable_shared_from_this<TimerQueue> {
     starting_ = true;
   }
 
-  /// Holds a new thread back while the others keep taking tasks: they lack CPU time, not another thread.
-  void await_demand(std::unique_lock<std::mutex>& lock) {
-    while (threads_.size() > kKeptThreads) {
-      const std::uint64_t seen = taken_;
-      lock.unlock();
-      std::this_thread::sleep_for(kBlockedAfter);
-      lock.lock();
-      if (taken_ == seen) break;
-    }
-    starting_ = false;
-  }
-
   /// Leaves the calling thread to be joined by the next one that retires, or by end().
   void retire(std::unique_lock<std::mutex> lock) {
     const auto self = std::ranges::find(threads_, std::this_thread::get_id(), &std::thread::get_id);
@@ -89,9 +74,9 @@ class TimerQueue : public std::enable_shared_from_this<TimerQueue> {
 
   void serve() {
     std::unique_lock lock(mutex_);
-    await_demand(lock);
+    starting_ = false;
     while (true) {
-      if (followers_ >= kKeptThreads && !ending_) return retire(std::move(lock));
+      if (followers_ >= kMaxIdleThreads && !ending_) return retire(std::move(lock));
       ++followers_;
       vacant_.wait(lock, [this] { return !has_leader_ || ending_; });
       --followers_;
@@ -123,11 +108,10 @@ class TimerQueue : public std::enable_shared_from_this<TimerQueue> {
   }
 
   void hand_on() {
-    ++taken_;
     has_leader_ = false;
     if (followers_ > 0) return vacant_.notify_one();
     try {
-      if (!starting_) start_thread();
+      if (!starting_ && threads_.size() < kMaxTimerThreads) start_thread();
     } catch (const std::exception&) {  // This thread leads again after its task.
     }
   }
@@ -137,7 +121,6 @@ class TimerQueue : public std::enable_shared_from_this<TimerQueue> {
   std::multimap<std::chrono::steady_clock::time_point, Task> tasks_;
   std::vector<std::thread> threads_;
   std::thread retired_;
-  std::uint64_t taken_ = 0;
   std::size_t sweep_at_ = kMinSweep;
   std::size_t followers_ = 0;
   bool starting_ = false;  ///< a new thread has yet to follow

@@ -203,19 +203,41 @@ TEST_CASE("obsolete timers do not pile up behind a pending one", "[hedging]") {
   CHECK(captured.use_count() < 100);
 }
 
-TEST_CASE("a timer fires however many others block", "[hedging]") {
-  const auto timers = resolver::make_timer_threads();
-  for (int round = 0; round < 2; ++round) {  // surplus threads end in between
-    std::promise<void> release;
-    const auto fired = std::make_shared<std::promise<void>>();
-    const auto block = [released = release.get_future().share()] { released.wait(); };
-    for (int i = 0; i < 200; ++i) timers->after(0s, block, {});
-    const auto fire = [fired] { fired->set_value(); };
-    const std::future<void> seen = fired->get_future();
-    timers->after(1ms, fire, {});
-    CHECK(seen.wait_for(20s) == std::future_status::ready);
-    release.set_value();
+TEST_CASE("calls complete however many others block in the observer", "[hedging]") {
+  struct Hung : Observer {
+    void attempt_started(CallAttempt& /*attempt*/) override {
+      if (!at_end) released.wait();
+      ++started;
+    }
+    void attempt_ended(const CallAttempt& /*attempt*/) override {
+      released.wait();
+      ++ended;
+    }
+    bool at_end = false;
+    std::shared_future<void> released;
+    std::atomic<std::size_t> started = 0, ended = 0, succeeded = 0;
+  };
+  const auto reaches = [](const std::atomic<std::size_t>& counter, std::size_t count) {
+    for (int i = 0; i < 20'000 && counter != count; ++i) std::this_thread::sleep_for(1ms);
+    return counter == count;
+  };
+  constexpr std::size_t kCalls = 1000, kBlocked = 192;
+  const auto hung = std::make_shared<Hung>();
+  std::promise<void> release;
+  hung->at_end = GENERATE(false, true);
+  hung->released = release.get_future().share();
+  Resolver resolver(fixed_source(3), nullptr, {.observer = hung});
+  for (std::size_t i = 0; i < kCalls; ++i) {
+    resolver.call_async([](const Instance&) { return Async<int>(1); })
+        .then([hung](const Result<int>& result) {
+          if (result.ok()) ++hung->succeeded;
+        });
   }
+  CHECK(reaches(hung->succeeded, kCalls - kBlocked));
+  release.set_value();
+  CHECK(reaches(hung->succeeded, kCalls));
+  CHECK(reaches(hung->ended, hung->started));
+  CHECK(hung->started + resolver.stats().unobserved_attempts == kCalls);
 }
 
 TEST_CASE("extreme timeouts and budgets are clamped", "[hedging]") {
