@@ -17,9 +17,11 @@ class CallWindow {
   /// How long a refusal keeps the window small.
   static constexpr Duration kRefusalPeriod = std::chrono::minutes(1);
 
+  bool is_refused(Duration now) const { return now < refused_until_; }
+
   std::size_t size(Duration now) const {
     const std::size_t by_bytes = kResponseBytes / (recent_bytes_ / kSamples + 1);
-    return now < refused_until_ ? std::min(by_bytes, after_refusal_) : by_bytes;
+    return is_refused(now) ? std::min(by_bytes, after_refusal_) : by_bytes;
   }
 
   void note_response(std::size_t bytes) {

@@ -17,7 +17,8 @@ constexpr int kTurnPatience = 2;
 constexpr std::size_t kMaxProgramConnections = 64;
 constexpr Duration kSurplusIdleTimeout = std::chrono::seconds(1);
 constexpr Duration kLimitTestInterval = std::chrono::milliseconds(100);
-constexpr Duration kSpareTimeout = std::chrono::seconds(2);
+/// While a spare connection waits in the backlog of a proxy, so do the connections of other programs.
+constexpr Duration kMinSpareTimeout = std::chrono::milliseconds(250);
 /// How long refusals may keep arriving after the extra calls have ended.
 constexpr Duration kRefusalLag = std::chrono::seconds(1);
 
@@ -91,13 +92,17 @@ bool Connections::has_room(const Lane& lane) {
 
 void Connections::open_spare() {
   const auto place = spares_.emplace(spares_.end());
-  auto sending = std::make_unique<Sending>(
-      *this, probe(Traffic::kSpare, kSpareTimeout), [this, place](const Ending& ending) {
-        spares_.erase(place);
-        const auto& response = ending.response;
-        if (!response.ok() || response->status == 429 || proxy_refused(*response)) note_refusal();
-        begin_next(program());
-      });
+  const auto on_ending = [this, place, began = env_.clock().monotonic()](const Ending& ending) {
+    spares_.erase(place);
+    const auto& response = ending.response;
+    spare_latency_ = env_.clock().monotonic() - began;
+    if (!response.ok()) spare_latency_.reset();
+    if (!response.ok() || response->status == 429 || proxy_refused(*response, true)) note_refusal();
+    begin_next(program());
+  };
+  const Duration timeout =
+      spare_latency_ ? kMinSpareTimeout + 4 * *spare_latency_ : options_.limits.connect_timeout;
+  auto sending = std::make_unique<Sending>(*this, probe(Traffic::kSpare, timeout), on_ending);
   sending->begin();
   *place = std::move(sending);
 }
@@ -126,7 +131,7 @@ void Connections::begin_next(Lane& lane) {
   if (&lane == &waiting_) arm_turns();
   if (&lane != &program() || lane.queue.empty() || !multiplexer_.unsupported()) return;
   const std::size_t wanted = std::min(program_capacity(), lane.active.size() + lane.queue.size());
-  while (lane.active.size() + spares_.size() < wanted) open_spare();
+  while (lane.active.size() + spares_.size() < wanted && (spare_latency_ || spares_.empty())) open_spare();
 }
 
 void Connections::disconnect() {
@@ -169,7 +174,8 @@ void Connections::keep(std::size_t url, std::unique_ptr<http1::ClientConnection>
     idle_.erase(at);
     if (idle_closed_) idle_closed_();
   });
-  trim_idle(multiplexer_.unsupported() ? kSurplusIdleTimeout : Duration::zero());
+  const bool may_hoard = multiplexer_.unsupported() && !window_.is_refused(at->since);
+  trim_idle(may_hoard ? kSurplusIdleTimeout : Duration::zero());
 }
 
 void Connections::break_off(const Status& why) {

@@ -174,7 +174,8 @@ class Connections {
   CallWindow window_;
   Duration next_limit_test_{};
   Duration explained_until_{};
-  bool peer_keeps_alive_ = true;  // as of the last spare connection
+  std::optional<Duration> spare_latency_;  // of the last spare connection, if it was answered
+  bool peer_keeps_alive_ = true;           // as of the last spare connection
   http1::BufferPool buffers_;
   std::size_t current_ = 0;  // the URL that was reached last
   std::array<Lane, static_cast<std::size_t>(Traffic::kProbe) + 1> by_traffic_;

@@ -3,7 +3,9 @@
 /// \file
 /// What an error response of the agent or of a proxy shows about the request's execution. Pure.
 
-#include <string>
+#include <algorithm>
+#include <array>
+#include <string_view>
 
 #include "lib/net/http1/client.h"
 #include "lib/net/http1/server_state.h"
@@ -17,18 +19,25 @@ inline bool agent_lacks_room(const http1::ClientResponse& response, bool repeata
          (response.status == 503 && repeatable && response.body.starts_with(http1::kNoRoomToSend));
 }
 
-/// Whether a proxy refused to forward a request. A 503 proves that only in the form of nginx and of Envoy.
-inline bool proxy_refused(const http1::ClientResponse& response) {
-  if (response.status == 429) return response.header("Content-Type").starts_with("text/html");
+/// Whether a proxy turned a request away, and it is safe to send again. nginx's page for 503 proves nothing,
+/// because `error_page` can serve it after a timeout.
+inline bool proxy_refused(const http1::ClientResponse& response, bool repeatable) {
+  if (response.status == 200) return false;
+  const bool is_page = response.header("Content-Type").starts_with("text/html");
+  if (response.status == 429) return is_page;
   return response.status == 503 &&
-         (response.body.find("<title>503 Service Temporarily Unavailable</title>") != std::string::npos ||
-          response.body.ends_with("headers. reset reason: overflow"));
+         ((is_page && repeatable) || response.body.ends_with("headers. reset reason: overflow"));
 }
 
 /// Whether a proxy lost its connection to the agent. Most send 502 for that, but Envoy sends 503.
 inline bool proxy_lost_response(const http1::ClientResponse& response) {
-  return response.status == 503 && response.body.starts_with("upstream connect error or disconnect/reset") &&
-         !proxy_refused(response);
+  constexpr std::string_view kEnvoy = "upstream connect error or disconnect/reset before headers. ";
+  constexpr std::array<std::string_view, 5> kUnsent = {
+      "reset reason: overflow", "reset reason: connection failure", "reset reason: local connection failure",
+      "reset reason: remote connection failure", "reset reason: connection timeout"};
+  if (response.status != 503 || !response.body.starts_with(kEnvoy)) return false;
+  const std::string_view reason = std::string_view(response.body).substr(kEnvoy.size());
+  return std::ranges::none_of(kUnsent, [&](std::string_view each) { return reason.starts_with(each); });
 }
 
 }  // namespace discovery::remote

@@ -161,7 +161,7 @@ void Connections::Sending::on_response(Result<http1::ClientResponse> response) {
   std::unique_ptr<http1::ClientConnection> connection = std::move(connection_);
   if (response.ok()) {
     connection->on_body(nullptr);
-    if (request_.traffic == Traffic::kSpare && response->status != 429 && !proxy_refused(*response))
+    if (request_.traffic == Traffic::kSpare && response->status != 429 && !proxy_refused(*response, true))
       pool_.peer_keeps_alive_ = connection->open();
     if (!connection->open()) {
       connection.reset();
@@ -208,9 +208,9 @@ void Connections::Sending::on_stream_failure(const Status& why) {
 
 void Connections::Sending::accept(http1::ClientResponse&& response) {
   const Lane& program = pool_.program();
-  const bool by_proxy = proxy_refused(response) && pool_.explains_refusal();
+  const bool by_proxy = proxy_refused(response, request_.repeatable) && pool_.explains_refusal();
   if (by_proxy || agent_lacks_room(response, request_.repeatable)) {
-    if (by_proxy || response.status == 429) sent_ = sent_before_;
+    if (response.status == 429 || !request_.repeatable) sent_ = sent_before_;
     if (list_ == &program.active && (extra_ || program.active.size() > program.limit)) return give_way();
     const bool is_probe = request_.traffic == Traffic::kProbe || request_.traffic == Traffic::kSpare;
     if (!is_probe && refusals_++ < kMaxRefusals && left() > 2 * kRefusalPause) {
@@ -219,8 +219,8 @@ void Connections::Sending::accept(http1::ClientResponse&& response) {
       return pause_->start(kRefusalPause, [this] { requeue(); });
     }
   }
-  if (extra_ && !stream_ && (response.status == 429 || response.status == 503))
-    pool_.note_refusal();  // by another kind of proxy
+  if (extra_ && (stream_ ? proxy_refused(response, true) : response.status == 429 || response.status == 503))
+    pool_.note_refusal();  // probably by a proxy
   if (list_ == &program.active) pool_.window_.note_response(response.body.size());
   end({std::move(response), true});
 }

@@ -228,7 +228,7 @@ TEST_CASE_METHOD(ConcurrentWorld, "an invalid request fails alone", "[remote][mu
 TEST_CASE("without HTTP/2 a busy program gets more connections, and returns them", "[remote][multiplex]") {
   ConcurrentWorld world(false);
   world.send_many(128, "/held/", ConcurrentWorld::write());
-  world.run();
+  world.run(50ms);
   CHECK(world.held.size() == 64);
   world.release();
   world.release();
@@ -256,16 +256,31 @@ TEST_CASE("a proxy's limit on concurrent requests fails no call", "[remote][mult
     http1::Response page;
     page.status = status;
     page.headers.add("Content-Type", "text/html");
-    page.body = std::string("<html>\r\n<head><title>503 Service Temporarily Unavailable</title></head>");
     std::move(responder).send(std::move(page));
     return true;
   };
-  world.send_many(200, "/held/", ConcurrentWorld::write());
+  world.send_many(200, "/held/", status == 429 ? ConcurrentWorld::write() : Request());
   world.run(50ms);
   world.send("/", {.traffic = Traffic::kRenewal});
   world.run(50ms);
   for (int round = 0; round < 30; ++round) world.release();
   CHECK(world.all_succeeded());
+}
+
+TEST_CASE("a write is not sent again after a proxy's page for 503", "[remote][multiplex]") {
+  ConcurrentWorld world(GENERATE(true, false));
+  world.warm_up();
+  world.over_proxy_limit = [](http1::Responder& responder) {
+    http1::Response page;
+    page.status = 503;
+    page.headers.add("Content-Type", "text/html");
+    page.body = std::string("<title>503 Service Temporarily Unavailable</title>");
+    std::move(responder).send(std::move(page));
+    return true;
+  };
+  world.send_many(30, "/", ConcurrentWorld::write());
+  world.run(5s);
+  for (const auto& call : world.calls) CHECK(world.arrivals(call) == 1);
 }
 
 TEST_CASE("no call waits on a connection that a proxy leaves in its backlog", "[remote][multiplex]") {
@@ -279,16 +294,20 @@ TEST_CASE("no call waits on a connection that a proxy leaves in its backlog", "[
   world.send_many(500, "/", ConcurrentWorld::write());
   world.run(500ms);
   CHECK_FALSE(backlog.empty());
+  CHECK(world.pool.idle() <= 8);
   CHECK(world.all_succeeded());
 }
 
 TEST_CASE("a proxy that lost the agent's response leaves a write's outcome unknown", "[remote][multiplex]") {
-  const http1::ClientResponse envoy{
-      .status = 503,
-      .body =
-          "upstream connect error or disconnect/reset before headers. reset reason: connection termination"};
-  CHECK(failure_of(envoy, true).code() == Code::kUnknownOutcome);
-  CHECK(failure_of(envoy, false).code() == Code::kUnavailable);
+  const auto code_after = [](const std::string& reason, bool writes) {
+    const http1::ClientResponse envoy{
+        .status = 503,
+        .body = "upstream connect error or disconnect/reset before headers. reset reason: " + reason};
+    return failure_of(envoy, writes).code();
+  };
+  CHECK(code_after("connection termination", true) == Code::kUnknownOutcome);
+  CHECK(code_after("connection termination", false) == Code::kUnavailable);
+  CHECK(code_after("remote connection failure", true) == Code::kUnavailable);
 }
 
 TEST_CASE("a busy program returns connections that another one needs", "[remote][multiplex]") {
@@ -309,7 +328,7 @@ TEST_CASE("the number of calls in flight can be limited", "[remote][multiplex]")
   ConcurrentWorld world(GENERATE(true, false));
   world.options.limits.max_calls = 10;
   world.send_many(100, "/held/");
-  world.run();
+  world.run(50ms);
   CHECK(world.held.size() == 10);
 }
 
