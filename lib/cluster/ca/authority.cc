@@ -138,7 +138,7 @@ model::CaConfig CertificateAuthority::config() const {
 
 Status CertificateAuthority::health() const {
   if (refusals_.is_lasting(env_.clock().monotonic()) && refusing_config_ == config().index.modify &&
-      vault_.health().ok())
+      vault_.health().ok() && issuer_failure_.ok())
     return {Code::kUnavailable,
             "the CA keeps refusing requests at its limit; raise CSRMaxPerSecond or CSRMaxConcurrent"};
   if (!options_.enabled || vault_.in_use()) return vault_.health();

@@ -24,7 +24,8 @@ class RefusalSeries {
   bool is_lasting(Duration now) const {
     const Duration length = last_ - first_;
     const bool is_stalled = signed_ < refused_ && std::chrono::seconds(signed_) < length;
-    return !has_ended(now) && length >= (is_stalled ? kStalledGrace : kBusyGrace);
+    const bool is_frequent = refused_ * 10 >= signed_;
+    return is_frequent && !has_ended(now) && length >= (is_stalled ? kStalledGrace : kBusyGrace);
   }
 
  private:

@@ -103,6 +103,7 @@ void RpcAccounting::start_verifications() {
     const std::string token = std::move(queue_.front());
     queue_.pop_front();
     model::Read read;
+    read.consistency = Consistency::kStale;  // spares the leader; the verdict grants no permission
     read.call.token = token;
     read.call.timeout = kVerificationTimeout;
     read.call.stop = model::origin_mark(model::CallOrigin::kAdmission);
@@ -114,11 +115,19 @@ void RpcAccounting::start_verifications() {
 void RpcAccounting::finish_verification(const std::string& token, const Result<model::Answer>& answer) {
   if (answer.status().code() == Code::kCancelled) return;  // the client is ending, and ends its calls
   if (answer.ok()) remember(token, !std::get<model::AclRecords>(answer->value()).empty());
+  const bool is_outage =
+      answer.status().code() == Code::kUnavailable || answer.status().code() == Code::kDeadlineExceeded;
   auto ended = waiters_.extract(token);
   for (Waiter& waiter : ended.mapped()) {
     --waiting_calls_;
     large_bytes_ -= waiter.large_bytes;
-    waiter.done(try_admit(waiter.call) ? Result<Unit>(Unit{}) : refuse());
+    if (try_admit(waiter.call)) {
+      waiter.done(Unit{});
+    } else {
+      waiter.done(
+          is_outage ? Status(Code::kUnavailable, "cannot verify the ACL token: " + answer.status().message())
+                    : refuse());
+    }
   }
   start_verifications();
 }

@@ -17,7 +17,7 @@ namespace discovery::client {
 /// Counts a client agent's RPCs and enforces `limits.rpc_rate`.
 ///
 /// All calls draw on one bucket. With ACLs, three classes of callers may overdraw it, each at its own
-/// fraction of the rate. So the total rate holds, and no class starves another.
+/// fraction of the rate. So the rate holds, except for verifications, and no class starves another.
 ///
 /// Only a server can tell a new token from an invented one, and invented ones would use up any rate. So a
 /// call over the limit waits for its unknown token to be verified, a few at a time and in order of arrival.

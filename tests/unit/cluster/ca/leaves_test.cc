@@ -353,6 +353,15 @@ TEST_CASE("lasting refusals by the signing rate are a background failure", "[mes
   }
 }
 
+TEST_CASE("occasional refusals are no failure of the CA", "[mesh]") {
+  RefusalSeries series;
+  for (Duration now = 1h; now < 2h; now += 1min) {
+    series.note_refusal(now);
+    for (int i = 0; i < 100; ++i) series.note_signature();
+    REQUIRE_FALSE(series.is_lasting(now));
+  }
+}
+
 TEST_CASE("a CA that signs at its full rate has time for a root rotation", "[mesh]") {
   RefusalSeries series;
   for (Duration now = 1h; now < 1h + 11min; now += 1s) {

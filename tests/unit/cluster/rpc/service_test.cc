@@ -359,7 +359,7 @@ TEST_CASE("A client with many writes moves to the leader, if it can reach it", "
     for (int second = 0; second < 3; ++second) {
       int succeeded = 0;
       for (int i = 0; i < per_second; ++i) {
-        calls.client->apply(model::KvOperation{.key = "a"}, {}).then([&](const auto& outcome) {
+        calls.client->apply(model::KvOperation{.key = "a", .value = "b"}, {}).then([&](const auto& outcome) {
           succeeded += outcome.ok() ? 1 : 0;
         });
       }
