@@ -38,7 +38,7 @@ target_compile_options(discovery_flags INTERFACE -ffunction-sections -fdata-sect
 # Hardening. Sanitizers bring their own checks, and _FORTIFY_SOURCE would hide calls from them.
 check_pie_supported(LANGUAGES CXX)
 if(NOT DISCOVERY_SANITIZE)
-  foreach(flag -fstack-protector-strong -fstack-clash-protection -fcf-protection)
+  foreach(flag ${DISCOVERY_COMPILE_HARDENING})
     string(MAKE_C_IDENTIFIER "DISCOVERY_HAVE${flag}" supported)
     check_cxx_compiler_flag(${flag} ${supported})
     if(${supported})
@@ -193,6 +193,7 @@ function(discovery_add_pch name setup) # PARTS...
   endif()
   add_library(discovery_pch_${name} OBJECT EXCLUDE_FROM_ALL "${PROJECT_BINARY_DIR}/batches/empty.cc")
   cmake_language(CALL ${setup} discovery_pch_${name})
+  target_precompile_headers(discovery_pch_${name} PRIVATE ${DISCOVERY_PCH_PRELUDE})
   foreach(part ${ARGN})
     target_precompile_headers(discovery_pch_${name} PRIVATE "<cmake/pch_${part}.h>")
     target_compile_options(discovery_pch_${name} PRIVATE "$<$<CXX_COMPILER_ID:Clang>:SHELL:-include cmake/pch_${part}.h>")

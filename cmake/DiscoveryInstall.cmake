@@ -15,12 +15,16 @@ list(JOIN libraries " " library_words)
 if(PROJECT_IS_TOP_LEVEL)
   install(
     CODE "execute_process(COMMAND \"${CMAKE_COMMAND}\" --build \"${PROJECT_BINARY_DIR}\" --config \"$<CONFIG>\"
-                          --target ${library_words} $<TARGET_NAME_IF_EXISTS:discoveryd_texts> COMMAND_ERROR_IS_FATAL ANY)"
+                          --target ${library_words} $<TARGET_NAME_IF_EXISTS:discovery-c>
+                          $<TARGET_NAME_IF_EXISTS:discoveryd_texts> COMMAND_ERROR_IS_FATAL ANY)"
     ALL_COMPONENTS)
 endif()
 
 if(DISCOVERY_HAS_FULL_LIBRARY)
   install(TARGETS discovery-testing EXPORT discoveryTargets)
+endif()
+if(TARGET discovery-c)
+  install(TARGETS discovery-c EXPORT discovery-clientTargets ARCHIVE COMPONENT dev RUNTIME COMPONENT runtime)
 endif()
 foreach(library ${libraries})
   install(
@@ -100,8 +104,9 @@ function(discovery_install_pc pc_name pc_requires pc_libs pc_private)
     endif()
     set(runtime ${CMAKE_CXX_IMPLICIT_LINK_LIBRARIES})
     list(FILTER runtime INCLUDE REGEX "^(stdc[+][+]|c[+][+]|m)$")
+    list(APPEND runtime ${DISCOVERY_OS_LIBRARIES})
     list(TRANSFORM runtime PREPEND -l)
-    list(APPEND pc_libs ${runtime} -ldl -pthread ${DISCOVERY_LINK_THREAD_STACKS})
+    list(APPEND pc_libs ${runtime} -pthread ${DISCOVERY_LINK_THREAD_STACKS})
     list(JOIN pc_libs " " pc_libs)
     set(pc_cflags "-DDISCOVERY_STATIC")
   endif()

@@ -5,7 +5,7 @@ target_compile_options(discovery_env PRIVATE "SHELL:-include lib/foundation/env/
 
 # Renames the third-party symbols that a static library defines. The shared library hides them (discovery.map).
 function(discovery_rename_third_party_symbols target)
-  if(NOT DISCOVERY_ELF) # Apple's tools have no objcopy
+  if(NOT DISCOVERY_ELF) # the script handles only ELF
     message(STATUS "A program that links ${target} statically must use the same versions of Asio, Boost and RapidJSON")
     return()
   endif()

@@ -44,6 +44,9 @@ discovery_client_objects(client_objects ${DISCOVERY_CLIENT_BACKENDS})
 discovery_library(discovery-client client OBJECTS ${client_objects} DEPENDENCIES ${DISCOVERY_CLIENT_DEPENDENCIES})
 # A target that sets its own CXX_STANDARD keeps it: discovery/c.h needs no C++20.
 target_compile_features(discovery-client INTERFACE $<$<NOT:$<BOOL:$<TARGET_PROPERTY:CXX_STANDARD>>>:cxx_std_20>)
+if(WIN32)
+  discovery_add_c_dll(${client_objects})
+endif()
 
 if(NOT DISCOVERY_HAS_FULL_LIBRARY)
   # Linking the full library fails with the cause.

@@ -12,13 +12,18 @@ discovery_module(foundation/codec DEPENDS base)
 discovery_module(foundation/metrics DEPENDS base codec env)
 discovery_module(foundation/hcl DEPENDS base codec)
 
-discovery_module(net/tls DEPENDS base env)
+discovery_module(net/tls DEPENDS base env os)
 discovery_module(net/ssl_loaded DEPENDS base tls)
 discovery_module(net/ssl_linked DEPENDS tls)
 discovery_module(net/http1 DEPENDS base env)
 discovery_module(net/http2 DEPENDS base env http1)
 discovery_module(net/dial DEPENDS base env http1 tls)
 
+if(WIN32)
+  # Without inlining, this file's section names exceed the limit of MinGW's assembler.
+  set_source_files_properties(model/variants.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON SKIP_PRECOMPILE_HEADERS ON
+                                                           COMPILE_OPTIONS $<$<NOT:$<CONFIG:Release,RelWithDebInfo,MinSizeRel>>:-O1>)
+endif()
 discovery_module(model BACKEND FOLDERS . agent catalog cluster kv DEPENDS base codec)
 
 discovery_module(agent/stack BACKEND DEPENDS base env metrics model)
@@ -32,7 +37,7 @@ discovery_module(sdk/c_api DEPENDS api balance base metrics recipes resolver)
 
 discovery_module(frontend/dns NAME dns_wire FILES domain_name wire DEPENDS base)
 discovery_module(sdk/backends/driver BACKEND DEPENDS api base codec env metrics model remote)
-discovery_module(sdk/backends/dns_driver BACKEND DEPENDS base dial dns_wire driver env)
+discovery_module(sdk/backends/dns_driver BACKEND DEPENDS base dial dns_wire driver env os)
 discovery_module(sdk/backends/file_driver BACKEND DEPENDS base driver env hcl)
 discovery_module(sdk/backends/driver_stack BACKEND DEPENDS api base codec driver env metrics model remote)
 

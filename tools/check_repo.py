@@ -51,7 +51,8 @@ NEEDS_NO_TASK = {
 }
 
 # Only these files may depend on the system (docs/contributors/platforms.md).
-PLATFORM_FILES = ("lib/foundation/os/linux", "lib/foundation/os/darwin.cc", "daemon/portable/")
+PLATFORM_FILES = ("lib/foundation/os/linux", "lib/foundation/os/darwin.cc", "lib/foundation/os/windows/",
+                  "lib/foundation/env/windows/", "daemon/portable/")
 PLATFORM_HEADERS = r"""(?:linux|asm|mach|mach-o)/\S+ malloc link elf endian byteswap nss features libproc windows winsock2
     sys/(?:auxv|epoll|event|eventfd|inotify|prctl|sendfile|signalfd|statfs|syscall|sysctl|sysinfo|timerfd|vfs)"""
 # macOS has fsync and sem_init, but the first is not durable and the second always fails.
@@ -68,6 +69,8 @@ PLATFORM_SPECIFIC = re.compile(r'<(?:%s)\.h>|(?<![\w.>])(?:%s)\(|\b(?:%s)\b|"/(?
 PLATFORM_ALLOWED = {
     ("lib/foundation/base/cgroup.cc", '"/proc/'),  # a parser without I/O; a missing file means no quota
     ("lib/foundation/os/plain/posix.cc", "fsync("),
+    ("lib/foundation/env/reactor.h", "_WIN32"),  # selects the platform's header
+    ("include/discovery/httplib.h", "_WIN32"),  # a header-only adapter cannot use lib/foundation
 }
 
 

@@ -18,7 +18,7 @@ build_client -DCMAKE_SYSTEM_NAME=Darwin -DCMAKE_SYSTEM_PROCESSOR=arm64 -DDISCOVE
 # The other dependencies are not packaged for macOS, so the remaining sources are only compiled, a folder at a time.
 rm -rf "$work/units"
 mkdir "$work/units"
-find lib daemon -name '*.cc' | grep -vE '^(lib/foundation/os|lib/net/ssl_loaded|daemon/portable)/' | LC_ALL=C sort |
+find lib daemon -name '*.cc' | grep -vE '^(lib/foundation/(os|env/windows)|lib/net/ssl_loaded|daemon/portable)/' | LC_ALL=C sort |
   grep -vxFf <(ninja -C "$work/client" -t deps | sed "s|^ *$PWD/||" | grep '[.]cc$') |
   while read -r source; do
     folder=${source%/*}

@@ -38,6 +38,8 @@ def main() -> int:
 
     # Imported modules may be exempt, so their errors and missing annotations are not reported.
     mypy = ["mypy", "--strict", "--follow-imports=silent", "--allow-untyped-calls", f"--cache-dir={options.cache}/mypy"]
+    # These need MinGW's headers; tests/platforms/windows.sh compiles them with warnings as errors.
+    files["c++"] = [path for path in files["c++"] if "/windows/" not in path]
     # Boost.Asio 1.74 cannot share a translation unit with standalone Asio.
     units = [[path for path in files["c++"] if ("boost_asio" in path) == boost] for boost in (False, True)]
     results = {

@@ -1,5 +1,4 @@
 #include <sys/socket.h>
-#include <sys/uio.h>
 #include <unistd.h>
 
 #include <array>
@@ -10,16 +9,15 @@
 #include <asio/buffer.hpp>
 #include <asio/error.hpp>
 #include <asio/generic/stream_protocol.hpp>
-#include <asio/posix/basic_stream_descriptor.hpp>
 
 #include "lib/foundation/env/asio_loop.h"
 #include "lib/foundation/env/posix.h"
 #include "lib/foundation/env/posix_sockets.h"
+#include "lib/foundation/env/reactor.h"
+#include "lib/foundation/os/sockets.h"
 
 namespace discovery::env {
 namespace {
-
-using Descriptor = asio::posix::basic_stream_descriptor<AsioLoop::Executor>;
 
 /// How many datagrams are taken before others on the loop get their turn.
 constexpr int kBatch = 64;
@@ -32,7 +30,7 @@ class Receiver final : public base::LocalCounted<Receiver> {
         local_(local_endpoint(fd.get(), at)),
         ipv6_wildcard_(local_endpoint(fd.get()).address == "::") {
     asio::error_code error;
-    socket_.assign(fd.get(), error);
+    assign_handle(socket_, fd.get(), error);
     if (!error) fd.release();
   }
 
@@ -51,8 +49,8 @@ class Receiver final : public base::LocalCounted<Receiver> {
       address = to_socket_address({"::ffff:" + to.address, to.port});
     if (!address) return;
     // A full buffer or a refusal loses the datagram, as the network might.
-    (void)::sendto(socket_.native_handle(), bytes.data(), bytes.size(), MSG_NOSIGNAL, address->get(),
-                   address->length);
+    (void)::sendto(handle_of(socket_), bytes.data(), static_cast<socklen_t>(bytes.size()), MSG_NOSIGNAL,
+                   address->get(), address->length);
   }
 
   void on_refused(UniqueFunction<void()> refused) { refused_ = std::move(refused); }
@@ -75,8 +73,7 @@ class Receiver final : public base::LocalCounted<Receiver> {
   void receive_some() {
     for (int i = 0; i < kBatch && socket_.is_open(); ++i) {
       SocketAddress peer;
-      const ssize_t size =
-          ::recvfrom(socket_.native_handle(), buffer_.data(), buffer_.size(), 0, peer.get(), &peer.length);
+      const ssize_t size = os::receive_datagram(handle_of(socket_), buffer_, peer.get(), &peer.length);
       if (size < 0 && errno == EAGAIN) break;
       if (size < 0) {  // an ICMP error of an earlier send
         if (errno == ECONNREFUSED && refused_) {

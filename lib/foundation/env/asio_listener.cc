@@ -1,5 +1,4 @@
 #include <sys/socket.h>
-#include <sys/uio.h>
 #include <unistd.h>
 
 #include <cassert>
@@ -10,18 +9,17 @@
 #include <asio/buffer.hpp>
 #include <asio/error.hpp>
 #include <asio/generic/stream_protocol.hpp>
-#include <asio/posix/basic_stream_descriptor.hpp>
 
 #include "lib/foundation/env/accept_gate.h"
 #include "lib/foundation/env/asio_loop.h"
 #include "lib/foundation/env/posix.h"
 #include "lib/foundation/env/posix_sockets.h"
+#include "lib/foundation/env/reactor.h"
+#include "lib/foundation/os/errors.h"
 #include "lib/foundation/os/sockets.h"
 
 namespace discovery::env {
 namespace {
-
-using Descriptor = asio::posix::basic_stream_descriptor<AsioLoop::Executor>;
 
 /// How long to wait when the process has no descriptor or no memory left for a connection.
 constexpr auto kPause = std::chrono::milliseconds(100);
@@ -35,7 +33,7 @@ class Acceptor final : public base::LocalCounted<Acceptor> {
   Acceptor(AsioLoop& loop, UniqueFd fd, Endpoint local)
       : loop_(loop.shared_from_this()), socket_(loop.io), pause_(loop.io), local_(std::move(local)) {
     asio::error_code error;
-    socket_.assign(fd.get(), error);
+    assign_handle(socket_, fd.get(), error);
     if (!error) fd.release();
   }
 
@@ -69,7 +67,7 @@ class Acceptor final : public base::LocalCounted<Acceptor> {
     for (int i = 0; i < kMaxAccepted && socket_.is_open(); ++i) {
       if (gate_.must_wait && gate_.must_wait()) return pause(kGatePause);
       SocketAddress peer;
-      UniqueFd fd(os::accept_socket(socket_.native_handle(), peer.get(), &peer.length));
+      UniqueFd fd(os::accept_socket(handle_of(socket_), peer.get(), &peer.length));
       if (fd.valid()) {
         hand_over(std::move(fd), peer);
       } else if (errno == EAGAIN) {
@@ -148,7 +146,7 @@ class Connector final : public Deferred {
       loop_->defer(base::Ref<Deferred>::share(this));
       return;
     }
-    socket_.async_wait(Descriptor::wait_write, [self](const asio::error_code&) {
+    await_connection(socket_, [self](const asio::error_code&) {
       if (self->done_) self->on_connected();
     });
     timer_.expires_after(timeout);
@@ -172,8 +170,8 @@ class Connector final : public Deferred {
       return {};
     }
     asio::error_code error;
-    socket_.assign(begun->fd.get(), error);
-    if (error) return posix_error("cannot add a connection to the event loop", error.value());
+    assign_handle(socket_, begun->fd.get(), error);
+    if (error) return posix_error("cannot add a connection to the event loop", os::to_errno(error.value()));
     begun->fd.release();
     return {};
   }
@@ -184,14 +182,11 @@ class Connector final : public Deferred {
   }
 
   void on_connected() {
-    int error = 0;
-    socklen_t size = sizeof error;
-    ::getsockopt(socket_.native_handle(), SOL_SOCKET, SO_ERROR, &error, &size);
-    if (error != 0) {
+    if (const int error = os::connect_result(handle_of(socket_)); error != 0) {
       finish(connect_failure(posix_error("cannot connect to " + to_.to_string(), error)));
       return;
     }
-    finish(make_asio_stream(*loop_, UniqueFd(socket_.release()), family_, to_));
+    finish(make_asio_stream(*loop_, take_connection(socket_), family_, to_));
   }
 
   void finish(Result<std::unique_ptr<Stream>> result) {
@@ -204,8 +199,8 @@ class Connector final : public Deferred {
   }
 
   const std::shared_ptr<AsioLoop> loop_;
-  Descriptor socket_;   // of a connection that is awaited
-  UniqueFd connected_;  // of one that is not
+  ConnectingSocket socket_;  // of a connection that is awaited
+  UniqueFd connected_;       // of one that is not
   AsioLoop::Timer timer_;
   const Endpoint to_;
   int family_ = 0;

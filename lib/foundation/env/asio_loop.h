@@ -110,6 +110,9 @@ class AsioLoop : public std::enable_shared_from_this<AsioLoop> {
 /// A Stream over a connected TCP or Unix socket. `family` is the socket's, e.g. AF_INET.
 /// kUnavailable if the loop cannot watch it.
 Result<std::unique_ptr<Stream>> make_asio_stream(AsioLoop& loop, UniqueFd fd, int family, Endpoint remote);
+/// The same for a socket that the loop already watches.
+std::unique_ptr<Stream> make_asio_stream(AsioLoop& loop, AsioLoop::StreamSocket socket, int family,
+                                         Endpoint remote);
 
 /// A connected socket that no loop watches.
 struct DetachedSocket {

@@ -10,13 +10,13 @@
 #include <utility>
 #include <vector>
 
-#include <asio/posix/basic_stream_descriptor.hpp>
 #include <asio/post.hpp>
 
 #include "lib/foundation/base/backoff.h"
 #include "lib/foundation/env/asio_loop.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/posix.h"
+#include "lib/foundation/env/reactor.h"
 #include "lib/foundation/env/tail_buffer.h"
 #include "lib/foundation/os/files.h"
 #include "lib/foundation/os/process.h"
@@ -24,7 +24,6 @@
 namespace discovery::env {
 namespace {
 
-using Descriptor = asio::posix::basic_stream_descriptor<AsioLoop::Executor>;
 using Done = UniqueFunction<void(Result<ProcessResult>)>;
 
 /// A file with `input`, at its beginning; or /dev/null.

@@ -1,7 +1,6 @@
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
-#include <sys/uio.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -13,11 +12,12 @@
 #include <asio/buffer.hpp>
 #include <asio/error.hpp>
 #include <asio/generic/stream_protocol.hpp>
-#include <asio/posix/basic_stream_descriptor.hpp>
 
 #include "lib/foundation/env/asio_loop.h"
 #include "lib/foundation/env/posix.h"
 #include "lib/foundation/env/posix_sockets.h"
+#include "lib/foundation/env/reactor.h"
+#include "lib/foundation/os/errors.h"
 #include "lib/foundation/os/sockets.h"
 
 namespace discovery::env {
@@ -44,7 +44,7 @@ class Connection final : public Outgoing {
       defer_once();
       return;
     }
-    socket_.async_read_some(asio::buffer(buffer.data(), buffer.size()), ReadHandler{self()});
+    read_when_ready(socket_, buffer, ReadHandler{self()});
   }
 
   void write(std::span<const std::string_view> pieces, Stream::WriteDone done) {
@@ -58,7 +58,7 @@ class Connection final : public Outgoing {
       finish_write(ECANCELED);
     } else if (pieces.empty() && !wrote_) {
       // The caller may not speak first, so the ACK that begin_connect() holds back must go now.
-      os::set_quick_ack(socket_.native_handle(), true);
+      os::set_quick_ack(handle_of(socket_), true);
       finish_write(0);
     } else if (send_small_ones_at_once(); is_short()) {
       waits_to_flush_ = true;
@@ -81,7 +81,7 @@ class Connection final : public Outgoing {
     if (write_waits_ || waits_to_flush_) {
       shutdown_after_write_ = true;
     } else if (socket_.is_open()) {
-      ::shutdown(socket_.native_handle(), SHUT_WR);
+      ::shutdown(handle_of(socket_), SHUT_WR);
     }
   }
 
@@ -99,7 +99,7 @@ class Connection final : public Outgoing {
 
   UniqueFd take_socket() {
     asio::error_code ignored;
-    return UniqueFd(socket_.release(ignored));
+    return UniqueFd(static_cast<os::Handle>(socket_.release(ignored)));
   }
 
   void run_deferred() override {
@@ -132,7 +132,7 @@ class Connection final : public Outgoing {
   void send_small_ones_at_once() {
     if (wrote_ && !no_delay_) {
       no_delay_ = true;
-      set_no_delay(socket_.native_handle());
+      set_no_delay(handle_of(socket_));
     }
     wrote_ = true;
   }
@@ -155,7 +155,7 @@ class Connection final : public Outgoing {
       } else if (error == asio::error::operation_aborted || error == asio::error::bad_descriptor) {
         done(failure("cannot read", ECANCELED));
       } else {
-        done(failure("cannot read", error.value()));
+        done(failure("cannot read", os::to_errno(error.value())));
       }
     });
   }
@@ -165,7 +165,7 @@ class Connection final : public Outgoing {
     if (!write_done_) return;  // abandoned
     loop_->turn([&] {
       if (error) {
-        finish_write(error == asio::error::operation_aborted ? ECANCELED : error.value());
+        finish_write(error == asio::error::operation_aborted ? ECANCELED : os::to_errno(error.value()));
       } else {
         write_on();
       }
@@ -206,19 +206,8 @@ class Connection final : public Outgoing {
 
   /// Offers the kernel up to `room` bytes.
   ssize_t send_pieces(std::size_t room) {
-    const int socket = socket_.native_handle();
-    if (piece_ + 1 == piece_count_) {  // costs the kernel less than a list of one
-      return ::send(socket, pieces_[piece_].data(), std::min(pieces_[piece_].size(), room), MSG_NOSIGNAL);
-    }
-    std::array<iovec, Stream::kMaxPieces> parts{};
-    msghdr message{};
-    message.msg_iov = parts.data();
-    for (std::size_t i = piece_; i < piece_count_ && room > 0; ++i) {
-      const std::size_t size = std::min(pieces_[i].size(), room);
-      parts[message.msg_iovlen++] = {const_cast<char*>(pieces_[i].data()), size};
-      room -= size;
-    }
-    return ::sendmsg(socket, &message, MSG_NOSIGNAL);
+    static_assert(Stream::kMaxPieces <= os::kMaxSendPieces);
+    return os::send_pieces(handle_of(socket_), {pieces_.data() + piece_, piece_count_ - piece_}, room);
   }
 
   void skip(std::size_t sent) {
@@ -291,11 +280,17 @@ Result<std::unique_ptr<Stream>> make_asio_stream(AsioLoop& loop, UniqueFd fd, in
   AsioLoop::StreamSocket socket(loop.io);
   asio::error_code error;
   socket.assign(asio::generic::stream_protocol(family, 0), fd.get(), error);
-  if (error) return posix_error("cannot add a connection to the event loop", error.value());
+  if (error) return posix_error("cannot add a connection to the event loop", os::to_errno(error.value()));
   fd.release();
-  socket.non_blocking(true, error);  // it is; now Asio knows and does not ask the kernel again
-  return std::unique_ptr<Stream>(std::make_unique<AsioStream>(
-      base::Ref<Connection>::share(new Connection(loop, std::move(socket), std::move(remote))), family));
+  return make_asio_stream(loop, std::move(socket), family, std::move(remote));
+}
+
+std::unique_ptr<Stream> make_asio_stream(AsioLoop& loop, AsioLoop::StreamSocket socket, int family,
+                                         Endpoint remote) {
+  asio::error_code ignored;
+  socket.non_blocking(true, ignored);  // it is; now Asio knows and does not ask the kernel again
+  return std::make_unique<AsioStream>(
+      base::Ref<Connection>::share(new Connection(loop, std::move(socket), std::move(remote))), family);
 }
 
 DetachedSocket detach_asio_stream(Stream& stream) { return dynamic_cast<AsioStream&>(stream).detach(); }

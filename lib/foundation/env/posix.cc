@@ -6,8 +6,9 @@
 #include <cstdlib>
 #include <ctime>
 #include <string>
-#include <system_error>
 #include <utility>
+
+#include "lib/foundation/os/errors.h"
 
 namespace discovery::env {
 namespace {
@@ -47,7 +48,7 @@ Code code_of(int error) {
 Status posix_error(std::string_view what, int error) {
   std::string message(what);
   message += ": ";
-  message += std::generic_category().message(error);
+  message += os::error_text(error);
   return {code_of(error), std::move(message)};
 }
 

@@ -8,6 +8,8 @@
 
 #include <discovery/status.h>
 
+#include "lib/foundation/os/handle.h"
+
 namespace discovery::env {
 
 /// The Status for an errno of a file or socket call: "<what>: <the system's text>".
@@ -24,7 +26,7 @@ class UniqueFd {
     return *this;
   }
   ~UniqueFd() {
-    if (fd_ >= 0) ::close(fd_);
+    if (fd_ >= 0) os::close_handle(fd_);
   }
 
   int get() const noexcept { return fd_; }

@@ -20,6 +20,7 @@
 #include <utility>
 
 #include "lib/foundation/base/slab.h"
+#include "lib/foundation/env/directories.h"
 #include "lib/foundation/env/posix.h"
 #include "lib/foundation/env/system_clock.h"
 #include "lib/foundation/os/files.h"
@@ -68,25 +69,6 @@ Status sync_directory_of(const std::string& path, Warnings& warnings) {
     return posix_error("cannot sync the directory " + directory, error);
   warnings.warn_once(directory, "syncing directories: a power failure may lose new or renamed files");
   return {};
-}
-
-/// The names of the regular files in a directory, in no order.
-Result<std::vector<std::string>> regular_files(const std::string& directory) {
-  const std::unique_ptr<DIR, int (*)(DIR*)> stream(::opendir(directory.c_str()), ::closedir);
-  if (stream == nullptr) return posix_error("cannot list " + directory, errno);
-  std::vector<std::string> names;
-  while (true) {
-    errno = 0;
-    const dirent* entry =
-        ::readdir(stream.get());  // NOLINT(concurrency-mt-unsafe): nobody else has the stream
-    if (entry == nullptr) break;
-    struct stat about {};
-    if (::fstatat(dirfd(stream.get()), entry->d_name, &about, 0) == 0 && S_ISREG(about.st_mode)) {
-      names.emplace_back(entry->d_name);
-    }
-  }
-  if (errno != 0) return posix_error("cannot list " + directory, errno);
-  return names;
 }
 
 /// Writes and syncs a new file. What is left of it after an error is the caller's to remove.
@@ -344,24 +326,26 @@ Status PosixFiles::rename(const std::string& from, const std::string& to) {
   return sync_directory_of(to, *warnings_);
 }
 
-Status PosixFiles::remove_leftovers(const std::string& directory) {
-  const auto names = regular_files(directory);
-  if (!names.ok()) return names.status();
-  for (const std::string& name : *names) {
-    if (!std::string_view(name).ends_with(kTemporarySuffix)) continue;
-    const std::string path = directory + "/" + name;
-    if (::unlink(path.c_str()) != 0) return posix_error("cannot remove " + path, errno);
+Result<std::vector<std::string>> regular_files(const std::string& directory) {
+  const std::unique_ptr<DIR, int (*)(DIR*)> stream(::opendir(directory.c_str()), ::closedir);
+  if (stream == nullptr) return posix_error("cannot list " + directory, errno);
+  std::vector<std::string> names;
+  while (true) {
+    errno = 0;
+    const dirent* entry =
+        ::readdir(stream.get());  // NOLINT(concurrency-mt-unsafe): nobody else has the stream
+    if (entry == nullptr) break;
+    struct stat about {};
+    if (::fstatat(dirfd(stream.get()), entry->d_name, &about, 0) == 0 && S_ISREG(about.st_mode)) {
+      names.emplace_back(entry->d_name);
+    }
   }
-  return {};
+  if (errno != 0) return posix_error("cannot list " + directory, errno);
+  return names;
 }
 
-Result<std::vector<std::string>> PosixFiles::list(const std::string& directory) {
-  auto names = regular_files(directory);
-  if (!names.ok()) return names;
-  std::erase_if(*names,
-                [](const std::string& name) { return std::string_view(name).ends_with(kTemporarySuffix); });
-  std::sort(names->begin(), names->end());
-  return names;
+Status unlink_file(const std::string& path) {
+  return ::unlink(path.c_str()) == 0 ? Status() : posix_error("cannot remove " + path, errno);
 }
 
 Result<std::shared_ptr<void>> PosixFiles::lock_directory(const std::string& path) {

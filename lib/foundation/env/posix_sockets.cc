@@ -1,18 +1,14 @@
 #include "lib/foundation/env/posix_sockets.h"
 
 #include <arpa/inet.h>
-#include <grp.h>
 #include <net/if.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <pwd.h>
-#include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
 #include <array>
 #include <cerrno>
-#include <charconv>
 #include <cstddef>
 #include <cstdlib>
 #include <cstring>
@@ -22,12 +18,15 @@
 #include <utility>
 
 #include "lib/foundation/env/posix.h"
+#include "lib/foundation/env/socket_files.h"
+#include "lib/foundation/os/errors.h"
 #include "lib/foundation/os/sockets.h"
 
 namespace discovery::env {
 namespace {
 
 Result<SocketAddress> to_unix_address(const std::string& path) {
+  if (Status supported = check_unix_socket_support(); !supported.ok()) return supported;
   SocketAddress result;
   auto& un = *reinterpret_cast<sockaddr_un*>(&result.storage);
   if (path.size() >= sizeof un.sun_path) {
@@ -40,10 +39,7 @@ Result<SocketAddress> to_unix_address(const std::string& path) {
   return result;
 }
 
-bool set_flag(int fd, int level, int option) {
-  const int on = 1;
-  return ::setsockopt(fd, level, option, &on, sizeof on) == 0;
-}
+bool set_flag(int fd, int level, int option) { return os::set_socket_option(fd, level, option, 1); }
 
 /// Lets the handshake's last acknowledgement go with the first bytes that are sent, or by itself after a
 /// while. All who connect from here speak first, and so there is a packet less, and the other side is woken
@@ -85,8 +81,8 @@ void probe_idle_peers(int fd) {
   constexpr int kProbes = 9;
   set_flag(fd, SOL_SOCKET, SO_KEEPALIVE);
   os::set_keep_alive_idle(fd, std::chrono::seconds(kSeconds));
-  ::setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &kSeconds, sizeof kSeconds);
-  ::setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &kProbes, sizeof kProbes);
+  os::set_socket_option(fd, IPPROTO_TCP, TCP_KEEPINTVL, kSeconds);
+  os::set_socket_option(fd, IPPROTO_TCP, TCP_KEEPCNT, kProbes);
 }
 
 /// Whether the other end is a socket of this kernel for certain: then it is the one that would answer for an
@@ -100,51 +96,6 @@ bool is_loopback(const SocketAddress& address) {
   return address.family() == AF_INET6 && IN6_IS_ADDR_LOOPBACK(&v6.sin6_addr);
 }
 
-/// Removes the socket file of a program that has ended; leaves all else.
-void remove_stale_socket(const SocketAddress& at, const std::string& path) {
-  struct stat about {};
-  if (::lstat(path.c_str(), &about) != 0 || !S_ISSOCK(about.st_mode)) return;
-  const UniqueFd probe(os::open_socket(AF_UNIX, SOCK_STREAM));
-  if (::connect(probe.get(), at.get(), at.length) != 0 && errno == ECONNREFUSED) ::unlink(path.c_str());
-}
-
-/// The number of a user or group: given as such, or looked up by its name. `Entry` is what `look_up` fills
-/// in.
-template <class Entry, class LookUp>
-Result<std::uint32_t> find_id(const std::string& what, const std::string& who, LookUp look_up,
-                              std::uint32_t Entry::*id) {
-  std::uint32_t number = 0;
-  const char* const end = who.data() + who.size();
-  if (const auto [stop, error] = std::from_chars(who.data(), end, number);
-      error == std::errc() && stop == end) {
-    return number;
-  }
-  Entry entry{};
-  Entry* found = nullptr;
-  std::array<char, 4096> buffer{};
-  if (look_up(who.c_str(), &entry, buffer.data(), buffer.size(), &found) != 0 || found == nullptr) {
-    return invalid_argument("invalid " + what + " specified: " + who);
-  }
-  return entry.*id;
-}
-
-/// Gives a Unix socket the mode and the owner that it should have.
-Status own_socket_file(const std::string& path, const ListenOptions& options) {
-  if (options.unix_mode != 0 && ::chmod(path.c_str(), static_cast<mode_t>(options.unix_mode)) != 0) {
-    return posix_error("cannot set the mode of " + path, errno);
-  }
-  Result<std::uint32_t> user = ::getuid();
-  Result<std::uint32_t> group = ::getgid();
-  if (!options.unix_user.empty()) user = find_id("user", options.unix_user, ::getpwnam_r, &passwd::pw_uid);
-  if (!options.unix_group.empty())
-    group = find_id("group", options.unix_group, ::getgrnam_r, &::group::gr_gid);
-  if (!user.ok()) return user.status();
-  if (!group.ok()) return group.status();
-  if (*user == ::getuid() && *group == ::getgid()) return {};
-  if (::chown(path.c_str(), *user, *group) != 0) return posix_error("cannot set the owner of " + path, errno);
-  return {};
-}
-
 /// Opens a socket that will be bound to `address`. As in Go, either wildcard serves both IP families:
 /// "0.0.0.0" is replaced by "::" if the system has IPv6.
 Result<UniqueFd> open_for_binding(SocketAddress& address, int type, const Endpoint& at,
@@ -152,9 +103,8 @@ Result<UniqueFd> open_for_binding(SocketAddress& address, int type, const Endpoi
   const std::string purpose = "cannot listen on " + at.to_string();
   const std::string canonical = to_endpoint(address).address;
   if ((canonical == "0.0.0.0" || canonical == "::") && options.dual_stack && !options.peer) {
-    const int off = 0;
     Result<UniqueFd> dual = open_socket(AF_INET6, type, purpose);
-    if (dual && ::setsockopt(dual->get(), IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof off) == 0) {
+    if (dual && os::set_socket_option(dual->get(), IPPROTO_IPV6, IPV6_V6ONLY, 0)) {
       address = *to_socket_address({"::", at.port});
       return dual;
     }
@@ -167,10 +117,12 @@ Result<UniqueFd> open_for_binding(SocketAddress& address, int type, const Endpoi
 
 /// Binds with the options that listeners and datagram sockets share.
 Status bind_socket(int fd, const SocketAddress& address, const Endpoint& at, const ListenOptions& options) {
-  if (address.family() != AF_UNIX) {
-    if (options.reuse_port && !set_flag(fd, SOL_SOCKET, SO_REUSEPORT)) return bind_error(at, errno);
+  if (address.family() != AF_UNIX && options.reuse_port && !os::allow_port_sharing(fd)) {
+    if (errno == ENOTSUP)
+      return {Code::kFailedPrecondition, "this system cannot share a port between sockets"};
+    return bind_error(at, errno);
   }
-  if (::bind(fd, address.get(), address.length) != 0) return bind_error(at, errno);
+  if (::bind(fd, address.get(), address.length) != 0) return bind_error(at, os::last_socket_error());
   if (address.family() != AF_UNIX) return {};
   Status owned = own_socket_file(at.address, options);
   if (!owned.ok()) ::unlink(at.address.c_str());
@@ -238,14 +190,14 @@ Result<UniqueFd> open_listener(const Endpoint& at, const ListenOptions& options)
   if (!fd) return fd;
   if (at.is_unix()) {
     remove_stale_socket(*address, at.address);
-  } else if (!set_flag(fd->get(), SOL_SOCKET, SO_REUSEADDR)) {
+  } else if (!os::allow_rebinding(fd->get())) {
     // Without it, connections of an earlier run that linger hold the port. (For datagrams it would share the
     // port.)
     return bind_error(at, errno);
   }
   if (!at.is_unix()) probe_idle_peers(fd->get());
   if (Status bound = bind_socket(fd->get(), *address, at, options); !bound.ok()) return bound;
-  if (::listen(fd->get(), options.backlog) != 0) return bind_error(at, errno);
+  if (::listen(fd->get(), options.backlog) != 0) return bind_error(at, os::last_socket_error());
   return fd;
 }
 
@@ -260,7 +212,7 @@ Result<UniqueFd> open_datagram(const Endpoint& at, const ListenOptions& options)
   const Result<SocketAddress> peer = to_socket_address(*options.peer);
   if (!peer) return peer.status();
   if (::connect(fd->get(), peer->get(), peer->length) != 0)
-    return posix_error("cannot reach " + options.peer->to_string(), errno);
+    return posix_error("cannot reach " + options.peer->to_string(), os::last_socket_error());
   return fd;
 }
 
@@ -282,7 +234,9 @@ void set_no_delay(int fd) {
 
 Endpoint local_endpoint(int fd) {
   SocketAddress address;
-  if (::getsockname(fd, address.get(), &address.length) != 0) return {};
+  socklen_t length = sizeof address.storage;
+  if (::getsockname(fd, address.get(), &length) != 0) return {};
+  address.length = length;
   return to_endpoint(address);
 }
 

@@ -6,6 +6,7 @@
 
 #include <sys/socket.h>
 
+#include <cstdint>
 #include <ctime>
 #include <string>
 
@@ -19,7 +20,7 @@ namespace discovery::env {
 /// An address as the kernel wants it.
 struct SocketAddress {
   sockaddr_storage storage{};
-  socklen_t length = sizeof(sockaddr_storage);
+  std::uint32_t length = sizeof(sockaddr_storage);
 
   const sockaddr* get() const noexcept { return reinterpret_cast<const sockaddr*>(&storage); }
   sockaddr* get() noexcept { return reinterpret_cast<sockaddr*>(&storage); }

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <ctime>
+#include <string>
 #include <string_view>
 
 #include "lib/foundation/os/handle.h"
@@ -31,8 +32,12 @@ bool is_open_only_here(Handle file);
 Handle open_anonymous_file(const char* label, std::string_view content);
 
 /// When the content last changed.
-std::timespec modification_time(const struct stat& file);
+timespec modification_time(const struct stat& file);
 /// When the content or the metadata last changed.
-std::timespec change_time(const struct stat& file);
+timespec change_time(const struct stat& file);
+
+/// A text that changes whenever the file or directory is edited, replaced or removed. Empty for a pipe or
+/// device.
+std::string file_version(const std::string& path);
 
 }  // namespace discovery::os

@@ -6,8 +6,12 @@
 
 namespace discovery::os {
 
-/// An open file, socket or pipe. A new handle belongs to the caller and is closed on exec.
+/// An open file, socket or pipe; on Windows, only a socket. A new handle belongs to the caller and is closed
+/// on exec.
 using Handle = int;
 inline constexpr Handle kNoHandle = -1;
+
+/// Closes a valid handle.
+void close_handle(Handle handle) noexcept;
 
 }  // namespace discovery::os

@@ -4,8 +4,11 @@
 /// Socket calls that differ between systems. All sockets are non-blocking.
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
+#include <span>
 #include <string>
+#include <string_view>
 
 #include "lib/foundation/os/handle.h"
 
@@ -19,6 +22,22 @@ Handle open_socket(int family, int type);
 Handle accept_socket(Handle listener, sockaddr* peer, std::uint32_t* peer_size);
 /// As connect(2). EINPROGRESS: the result is known once the socket is writable.
 [[nodiscard]] bool connect_socket(Handle socket, const sockaddr* peer, std::uint32_t peer_size);
+
+/// As setsockopt(2) for an integer.
+bool set_socket_option(Handle socket, int level, int option, int value);
+/// Lets a listener bind a port on which connections of an earlier run linger.
+[[nodiscard]] bool allow_rebinding(Handle listener);
+/// Lets sockets of this user share a port. ENOTSUP: the system cannot.
+[[nodiscard]] bool allow_port_sharing(Handle socket);
+/// The result of a connection attempt: 0 or an errno value.
+int connect_result(Handle socket);
+
+inline constexpr std::size_t kMaxSendPieces = 4;
+/// Sends up to `limit` bytes of 1 to kMaxSendPieces pieces, without SIGPIPE. Returns the count, or -1.
+std::ptrdiff_t send_pieces(Handle socket, std::span<const std::string_view> pieces, std::size_t limit);
+/// As recvfrom(2). ECONNREFUSED: an earlier datagram was refused.
+std::ptrdiff_t receive_datagram(Handle socket, std::span<char> buffer, sockaddr* peer,
+                                std::uint32_t* peer_size);
 
 /// A hint to send TCP acknowledgements at once, or to delay them. Other sockets ignore it.
 void set_quick_ack(Handle socket, bool enabled);

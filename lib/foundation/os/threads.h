@@ -4,6 +4,7 @@
 /// Names, priorities and scheduling of threads.
 
 #include <chrono>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -18,6 +19,12 @@ bool is_main_thread();
 void lower_thread_priority();
 /// Like lower_thread_priority(), and a hint that threads which wake up should preempt this one at once.
 void make_background_thread();
+
+/// Calls `hook` if this thread calls exit(), and possibly when the thread ends. Only a thread's first hook
+/// counts. It precedes the destructors of all globals; on Windows, of those that existed when it was set.
+void set_exit_hook(std::function<void()> hook);
+/// Whether the system has killed all other threads, as Windows does before it runs a DLL's exit handlers.
+bool other_threads_were_killed() noexcept;
 
 /// How many processors the calling thread may run on; at least 1.
 unsigned allowed_processors();

@@ -9,6 +9,8 @@
 
 #include "lib/foundation/base/user_text.h"
 #include "lib/foundation/env/posix_files.h"
+#include "lib/foundation/os/paths.h"
+#include "lib/foundation/os/settings.h"
 
 namespace discovery::tls {
 namespace {
@@ -52,7 +54,7 @@ struct DecodedPem {
 };
 
 DecodedPem decode_pem(const std::string& path) {
-  if (std::error_code ignored; !std::filesystem::is_regular_file(path, ignored))
+  if (std::error_code ignored; !std::filesystem::is_regular_file(os::native_path(path), ignored))
     return {};  // a pipe reads only once
   const Result<std::string> bytes = env::PosixFiles().read(path, kMaxPemBytes);
   const Result<std::string> text = base::decode_pem_file(bytes);
@@ -87,13 +89,13 @@ Result<bool> add_directory(const OpenSsl& api, SSL_CTX& context, const std::stri
   bool found = false;
   std::size_t entries = 0;
   std::error_code error;
-  for (std::filesystem::recursive_directory_iterator entry(path, error), end; !error && entry != end;
-       entry.increment(error)) {
+  for (std::filesystem::recursive_directory_iterator entry(os::native_path(path), error), end;
+       !error && entry != end; entry.increment(error)) {
     if (++entries > kMaxCaPathEntries)
       return invalid_argument("it has more than " + std::to_string(kMaxCaPathEntries) + " entries");
     if (std::error_code dangling; !entry->is_regular_file(dangling)) continue;
     const Result<std::string> text =
-        base::decode_pem_file(env::PosixFiles().read(entry->path(), kMaxPemBytes));
+        base::decode_pem_file(env::PosixFiles().read(os::path_text(entry->path()), kMaxPemBytes));
     if (!text.ok()) return text.status();
     found = add_certificates(api, context, *text) || found;
   }
@@ -101,6 +103,14 @@ Result<bool> add_directory(const OpenSsl& api, SSL_CTX& context, const std::stri
     return api.SSL_CTX_load_verify_locations(&context, path.c_str(), nullptr) == 1;
   if (error) return invalid_argument(error.message());
   return found;
+}
+
+void add_system_roots(const OpenSsl& api, SSL_CTX& context) {
+  if (const auto roots = os::root_certificates()) {
+    for (const std::string& root : *roots) add_certificates(api, context, root);
+  } else {
+    api.SSL_CTX_set_default_verify_paths(&context);
+  }
 }
 
 /// Go judges a leaf's purpose by its extended key usage alone; OpenSSL also by key usage and Netscape type.
@@ -140,7 +150,7 @@ Status load_trust(const OpenSsl& api, SSL_CTX& context, const Context::Options& 
   if (!options.ca_text.empty() && !add_certificates(api, context, options.ca_text))
     return invalid_argument("the CA's PEM text contains no certificate");
   if (options.verify && options.ca_file.empty() && options.ca_path.empty() && options.ca_text.empty())
-    api.SSL_CTX_set_default_verify_paths(&context);
+    add_system_roots(api, context);
   return {};
 }
 

@@ -1,7 +1,5 @@
 #include "lib/sdk/api/credential_files.h"
 
-#include <sys/stat.h>
-
 #include <algorithm>
 #include <chrono>
 #include <filesystem>
@@ -10,6 +8,7 @@
 #include <utility>
 
 #include "lib/foundation/os/files.h"
+#include "lib/foundation/os/paths.h"
 
 namespace discovery::api {
 namespace {
@@ -19,11 +18,9 @@ std::string file_versions(const std::set<std::string>& paths) {
   std::string versions;
   for (const std::string& path : paths) {
     if (path.empty()) continue;
-    struct stat file {};
-    if (::stat(path.c_str(), &file) == 0 && !S_ISREG(file.st_mode) && !S_ISDIR(file.st_mode)) return {};
-    const std::timespec changed = os::change_time(file);
-    versions += std::to_string(file.st_ino) + ' ' + std::to_string(file.st_size) + ' ' +
-                std::to_string(changed.tv_sec) + '.' + std::to_string(changed.tv_nsec) + '\n';
+    const std::string version = os::file_version(path);
+    if (version.empty()) return {};
+    versions += version + '\n';
   }
   return versions;
 }
@@ -35,9 +32,9 @@ std::string certificate_versions(const AgentOptions& options) {
   std::set<std::string> paths{tls.ca_file, tls.ca_path, tls.cert_file, tls.key_file};
   if (tls.ca_path.empty()) return file_versions(paths);
   std::error_code error, ignored;
-  for (std::filesystem::directory_iterator entry(tls.ca_path, error), end; !error && entry != end;
-       entry.increment(error)) {
-    if (entry->is_regular_file(ignored)) paths.insert(entry->path().string());
+  for (std::filesystem::directory_iterator entry(os::native_path(tls.ca_path), error), end;
+       !error && entry != end; entry.increment(error)) {
+    if (entry->is_regular_file(ignored)) paths.insert(os::path_text(entry->path()));
   }
   return file_versions(paths);
 }

@@ -36,6 +36,7 @@ struct LiveAgents {
 
   /// A copy, because the callbacks of one agent may start or destroy another.
   std::vector<std::shared_ptr<Entry>> list() {
+    if (os::other_threads_were_killed()) return {};
     const std::lock_guard lock(mutex);
     return entries;
   }
@@ -68,12 +69,6 @@ void close_observers() {
     if (entry->changes) entry->changes->close(Agent::kStopGrace);
 }
 
-/// A thread-local object of the main thread. Unlike an atexit() function, it also precedes the globals that
-/// were constructed after the first agent.
-struct ExitOnMainThread {
-  ~ExitOnMainThread() { close_observers(); }
-};
-
 void flush_live_agents() {
   close_observers();
   const auto deadline = std::chrono::steady_clock::now() + Agent::kStopGrace;
@@ -100,23 +95,18 @@ void stop_live_agents() {
   }
 }
 
-/// A thread-local object of the agent's thread. An exit() on that thread destroys it before any global.
-struct ExitOnLoop {
-  std::weak_ptr<AgentCore> agent;
-  node::StackThread& thread;
-
-  ~ExitOnLoop() {
-    const std::shared_ptr<AgentCore> core = agent.lock();
-    if (!core || !core->on_loop()) return;  // the thread ends in order
-    // A log sink or stop callback can run while an entry is being applied, which a nested loop would repeat.
-    if (core->in_process() && !core->in_callback()) return;
-    base::loop_is_exiting() = true;
-    // The destructors of registrations come too late for this loop.
-    (void)core->post([core = core.get()] { core->owners().deregister_all(); });
-    thread.stop_nested();
-    base::loop_is_exiting() = false;
-  }
-};
+/// The exit hook of the agent's thread.
+void exit_on_loop(const std::weak_ptr<AgentCore>& agent, node::StackThread& thread) {
+  const std::shared_ptr<AgentCore> core = agent.lock();
+  if (!core || !core->on_loop()) return;  // the thread ends in order
+  // A log sink or stop callback can run while an entry is being applied, which a nested loop would repeat.
+  if (core->in_process() && !core->in_callback()) return;
+  base::loop_is_exiting() = true;
+  // The destructors of registrations come too late for this loop.
+  (void)core->post([core = core.get()] { core->owners().deregister_all(); });
+  thread.stop_nested();
+  base::loop_is_exiting() = false;
+}
 
 }  // namespace
 
@@ -124,11 +114,10 @@ void add_exit_handling(std::shared_ptr<AgentCore> core, node::StackThread& threa
                        std::shared_ptr<ObserverQueue> changes) {
   [[maybe_unused]] static const int registered = std::atexit(flush_live_agents);
   tls::call_before_cleanup(stop_live_agents);
-  if (changes && os::is_main_thread()) {
-    thread_local const ExitOnMainThread guard;
-  }
+  // Unlike an atexit() function, this also precedes the globals that were constructed after the first agent.
+  if (changes && os::is_main_thread()) os::set_exit_hook(close_observers);
   (void)core->post([agent = std::weak_ptr(core), &thread] {
-    thread_local const ExitOnLoop guard{agent, thread};
+    os::set_exit_hook([agent, &thread] { exit_on_loop(agent, thread); });
     if (const auto running = agent.lock(); running->in_process()) running->defer_completions();
   });
   const auto entry = std::make_shared<LiveAgents::Entry>();

@@ -11,9 +11,7 @@
 #include <array>
 #include <atomic>
 #include <cerrno>
-#include <condition_variable>
 #include <csignal>
-#include <mutex>
 
 #include "lib/foundation/os/datagrams.h"
 #include "lib/foundation/os/events.h"
@@ -192,28 +190,6 @@ std::unique_ptr<Event> Event::open() {
 std::unique_ptr<SignalReceiver> SignalReceiver::open(std::span<const int> signals) {
   auto receiver = std::make_unique<SignalThread>();
   return receiver->start(signals) ? std::move(receiver) : nullptr;
-}
-
-// macOS declares sem_init(), but does not implement it.
-struct Semaphore::State {
-  std::mutex mutex;  ///< guards count
-  std::condition_variable posted;
-  std::size_t count = 0;
-};
-
-Semaphore::Semaphore() : state_(std::make_unique<State>()) {}
-Semaphore::~Semaphore() = default;
-
-void Semaphore::wait() noexcept {
-  std::unique_lock lock(state_->mutex);
-  state_->posted.wait(lock, [this] { return state_->count > 0; });
-  --state_->count;
-}
-
-void Semaphore::post() noexcept {
-  const std::lock_guard lock(state_->mutex);
-  ++state_->count;
-  state_->posted.notify_one();  // under the lock, because the waiter may destroy the semaphore
 }
 
 void advise_huge_pages(void* /*memory*/, std::size_t /*size*/) noexcept {}

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/foundation/os/settings.h"
+
 namespace discovery::backends {
 namespace {
 
@@ -19,7 +21,9 @@ std::string name_of(dns::Rcode code) {
 }  // namespace
 
 void NameServers::configure() {
-  const Result<std::string> text = env.files().read("/etc/resolv.conf", std::size_t{1} << 20);
+  const std::optional<std::string> settings = os::resolver_settings();
+  const Result<std::string> text =
+      settings ? Result<std::string>(*settings) : env.files().read("/etc/resolv.conf", std::size_t{1} << 20);
   config = read_resolver_config(text.ok() ? *text : "");
   // Once for each lookup: a dead server's share of its queries would be overdue, and their targets left out.
   if (config.rotate) preferred = rotations++;
