@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "lib/foundation/env/socket_files.h"
 #include "lib/net/dial/url.h"
 
 namespace discovery::remote {
@@ -12,6 +13,7 @@ Result<ServerUrl> parse_server_url(std::string_view text) {
   ServerUrl url;
   url.text = text;
   if (text.starts_with(kUnix) || text.starts_with(kSecureUnix)) {
+    if (Status supported = env::check_unix_socket_support(); !supported.ok()) return supported;
     url.tls = text.starts_with(kSecureUnix);
     url.socket = text.substr((url.tls ? kSecureUnix : kUnix).size());
     url.authority = "localhost";
