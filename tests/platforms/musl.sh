@@ -4,22 +4,13 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 source tests/platforms/zig.sh musl "$(uname -m)-linux-musl"
+source tests/platforms/debian_sources.sh
 export DISCOVERY_PRESET=${DISCOVERY_PRESET:-ci}
 
-# Builds zlib and nghttp2 from Debian's sources. The state of the system's apt does not change.
+# Builds zlib and nghttp2 from Debian's sources.
 build_dependencies() (
-  sources=$(mktemp -d)
-  trap 'rm -rf "$sources"' EXIT
-  chmod a+rx "$sources" # apt downloads as its own user
-  cd "$sources"
-  mkdir -p lists/partial parts z nghttp2
-  sed 's/^Types:.*/Types: deb-src/' /etc/apt/sources.list.d/debian.sources >parts/debian.sources
-  apt=(apt-get -qq -o "Dir::State::lists=$sources/lists" -o "Dir::Cache=$sources"
-    -o "Dir::Etc::sourceparts=$sources/parts" -o Dir::Etc::sourcelist=/dev/null)
-  "${apt[@]}" update
-  "${apt[@]}" source --tar-only zlib nghttp2
-  tar -xf zlib_*.orig.tar.* --strip-components=1 -C z
-  tar -xf nghttp2_*.orig.tar.* --strip-components=1 -C nghttp2
+  enter_debian_sources zlib nghttp2
+  mv zlib z
   for folder in z nghttp2/lib; do
     for source in "$folder"/*.c; do
       "$work/bin/cc" -w -fPIC -DHAVE_{UNISTD_H,ARPA_INET_H,NETINET_IN_H,TIME_H,CLOCK_GETTIME} -isystem "$work/include" \
