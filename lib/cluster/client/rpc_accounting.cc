@@ -115,19 +115,12 @@ void RpcAccounting::start_verifications() {
 void RpcAccounting::finish_verification(const std::string& token, const Result<model::Answer>& answer) {
   if (answer.status().code() == Code::kCancelled) return;  // the client is ending, and ends its calls
   if (answer.ok()) remember(token, !std::get<model::AclRecords>(answer->value()).empty());
-  const bool is_outage =
-      answer.status().code() == Code::kUnavailable || answer.status().code() == Code::kDeadlineExceeded;
   auto ended = waiters_.extract(token);
   for (Waiter& waiter : ended.mapped()) {
     --waiting_calls_;
     large_bytes_ -= waiter.large_bytes;
-    if (try_admit(waiter.call)) {
-      waiter.done(Unit{});
-    } else {
-      waiter.done(
-          is_outage ? Status(Code::kUnavailable, "cannot verify the ACL token: " + answer.status().message())
-                    : refuse());
-    }
+    // Any other error would let `acl.down_policy` decide about an invented token.
+    waiter.done(try_admit(waiter.call) ? Result<Unit>(Unit{}) : refuse());
   }
   start_verifications();
 }
@@ -135,7 +128,7 @@ void RpcAccounting::finish_verification(const std::string& token, const Result<m
 void RpcAccounting::remember(const std::string& token, bool valid) {
   constexpr std::size_t kMaxTokens = 4096;
   // A rejected token may just not have reached that server yet.
-  constexpr Duration kAcceptedFor = std::chrono::minutes(15), kRejectedFor = std::chrono::seconds(30);
+  constexpr Duration kAcceptedFor = std::chrono::minutes(15), kRejectedFor = std::chrono::seconds(2);
   if (!limited_ || token.size() > kMaxTokenBytes) return;
   (valid ? rejected_ : accepted_).erase(token);
   Verdicts& verdicts = valid ? accepted_ : rejected_;
