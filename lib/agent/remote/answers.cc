@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "lib/agent/remote/connections.h"
-#include "lib/agent/remote/refusals.h"
 #include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/model/answer.h"
@@ -259,7 +258,6 @@ Status failure_of(const http1::ClientResponse& response, bool writes) {
   std::string text(base::trim(std::string_view(response.body).substr(0, kMaxFailureText)));
   if (response.status == 404 && text.starts_with("Invalid URL path"))
     return invalid_argument("the agent does not support this call: " + text);
-  if (writes && proxy_lost_response(response)) return {Code::kUnknownOutcome, std::move(text)};
   const Status named = model::parse_failure(text, writes);
   if (text.empty())
     text = "the agent responded with " + std::to_string(response.status) + " " + response.reason;

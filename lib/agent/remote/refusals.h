@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <array>
+#include <string>
 #include <string_view>
 
 #include "lib/net/http1/client.h"
@@ -29,13 +30,16 @@ inline bool proxy_refused(const http1::ClientResponse& response, bool repeatable
          ((is_page && repeatable) || response.body.ends_with("headers. reset reason: overflow"));
 }
 
-/// Whether a proxy lost its connection to the agent. Most send 502 for that, but Envoy sends 503.
+/// Whether a proxy's 503 can mean that it lost the agent's response. Most proxies send 502 or 504 for that.
 inline bool proxy_lost_response(const http1::ClientResponse& response) {
   constexpr std::string_view kEnvoy = "upstream connect error or disconnect/reset before headers. ";
   constexpr std::array<std::string_view, 5> kUnsent = {
       "reset reason: overflow", "reset reason: connection failure", "reset reason: local connection failure",
       "reset reason: remote connection failure", "reset reason: connection timeout"};
-  if (response.status != 503 || !response.body.starts_with(kEnvoy)) return false;
+  if (response.status != 503) return false;
+  if (response.body.find("<title>503 Service Temporarily Unavailable</title>") != std::string::npos)
+    return true;  // nginx
+  if (!response.body.starts_with(kEnvoy)) return false;
   const std::string_view reason = std::string_view(response.body).substr(kEnvoy.size());
   return std::ranges::none_of(kUnsent, [&](std::string_view each) { return reason.starts_with(each); });
 }

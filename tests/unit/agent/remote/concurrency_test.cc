@@ -10,8 +10,8 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/agent/remote/answers.h"
 #include "lib/agent/remote/connections.h"
+#include "lib/agent/remote/refusals.h"
 #include "lib/net/http2/handler_connection.h"
 #include "tests/unit/net/http1/server_world.h"
 
@@ -299,15 +299,14 @@ TEST_CASE("no call waits on a connection that a proxy leaves in its backlog", "[
 }
 
 TEST_CASE("a proxy that lost the agent's response leaves a write's outcome unknown", "[remote][multiplex]") {
-  const auto code_after = [](const std::string& reason, bool writes) {
-    const http1::ClientResponse envoy{
-        .status = 503,
-        .body = "upstream connect error or disconnect/reset before headers. reset reason: " + reason};
-    return failure_of(envoy, writes).code();
+  const auto may_be_lost = [](const std::string& body) {
+    return proxy_lost_response({.status = 503, .body = body});
   };
-  CHECK(code_after("connection termination", true) == Code::kUnknownOutcome);
-  CHECK(code_after("connection termination", false) == Code::kUnavailable);
-  CHECK(code_after("remote connection failure", true) == Code::kUnavailable);
+  const std::string envoy = "upstream connect error or disconnect/reset before headers. reset reason: ";
+  CHECK(may_be_lost(envoy + "connection termination"));
+  CHECK(may_be_lost("<html><head><title>503 Service Temporarily Unavailable</title>"));
+  CHECK_FALSE(may_be_lost(envoy + "remote connection failure"));
+  CHECK_FALSE(may_be_lost("No cluster leader"));
 }
 
 TEST_CASE("a busy program returns connections that another one needs", "[remote][multiplex]") {
