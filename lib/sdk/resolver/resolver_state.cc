@@ -194,7 +194,8 @@ void ResolverState::note_ejections(Tier& tier, std::uint64_t failed_ticket, cons
     if (found == tier.records.end()) continue;
     found->second.ejected = ejected;
     if (ejected) ++stats_.ejections;
-    if (!options.observer) continue;
+    constexpr std::size_t kMaxUnannounced = 65536;  // while the observer hangs
+    if (!options.observer || changes_.size() >= kMaxUnannounced) continue;
     try {
       StateChange change{StateChange::Kind::kInstanceRestored, found->second.subject};
       if (ejected) {
