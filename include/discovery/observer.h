@@ -44,7 +44,8 @@ class Observer {
   /// time that it takes counts against the call's timeout, but not as the instance's latency.
   virtual void attempt_started(CallAttempt& /*attempt*/) {}
   /// Runs once for each started attempt, not always on the same thread as attempt_started(). The losers of a
-  /// hedged call can end after the call.
+  /// hedged call can end after the call. So can any asynchronous attempt while the observer blocks all of its
+  /// threads; new attempts are then not observed.
   virtual void attempt_ended(const CallAttempt& /*attempt*/) {}
 };
 
