@@ -41,15 +41,15 @@ struct ReadOptions {
 };
 template <class Archive, codec::Described<ReadOptions> R>
 void describe(Archive& archive, R& options) {
-  const codec::FieldOptions kOmitted{.omit_empty = true};
-  archive.field("AllowStale", options.stale, kOmitted);
-  archive.field("Datacenter", options.datacenter, kOmitted);
-  archive.field("Filter", options.filter, kOmitted);
-  archive.duration("MaxQueryTime", options.wait, kOmitted);
-  archive.field("MinQueryIndex", options.min_index, kOmitted);
-  archive.field("RequireConsistent", options.consistent, kOmitted);
-  archive.field("Source", options.source, kOmitted);
-  archive.field("Token", options.token, kOmitted);
+  const codec::FieldOptions optional{.omit_empty = true};
+  archive.field("AllowStale", options.stale, optional);
+  archive.field("Datacenter", options.datacenter, optional);
+  archive.field("Filter", options.filter, optional);
+  archive.duration("MaxQueryTime", options.wait, optional);
+  archive.field("MinQueryIndex", options.min_index, optional);
+  archive.field("RequireConsistent", options.consistent, optional);
+  archive.field("Source", options.source, optional);
+  archive.field("Token", options.token, optional);
 }
 
 /// The wire names of a query's members. Specialised in the file of the RPC service that carries the query, or

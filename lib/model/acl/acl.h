@@ -370,13 +370,13 @@ struct MethodRow {
 };
 template <class Archive>
 void describe(Archive& archive, const MethodRow& row) {
-  const codec::FieldOptions kOmitted{.omit_empty = true};
+  const codec::FieldOptions optional{.omit_empty = true};
   archive.field("Name", row.method.name);
   archive.field("Type", row.method.type);
-  archive.field("DisplayName", row.method.display_name, kOmitted);
-  archive.field("Description", row.method.description, kOmitted);
-  archive.duration("MaxTokenTTL", row.method.max_token_ttl, kOmitted);
-  archive.field("TokenLocality", row.method.token_locality, kOmitted);
+  archive.field("DisplayName", row.method.display_name, optional);
+  archive.field("Description", row.method.description, optional);
+  archive.duration("MaxTokenTTL", row.method.max_token_ttl, optional);
+  archive.field("TokenLocality", row.method.token_locality, optional);
   archive.field("CreateIndex", row.method.index.create);
   archive.field("ModifyIndex", row.method.index.modify);
 }

@@ -87,7 +87,7 @@ const Shape& source_shape();
 
 template <class Archive, codec::Described<Intention> R>
 void describe(Archive& archive, R& intention) {
-  const codec::FieldOptions kOmitted{.omit_empty = true};
+  const codec::FieldOptions optional{.omit_empty = true};
   std::string name_space = "default";
   if constexpr (codec::TellsNone<Archive> || !std::is_const_v<R>) {  // as Go's bytes
     if (!std::is_const_v<R> || !intention.created_at.empty()) archive.time("CreatedAt", intention.created_at);
@@ -96,18 +96,18 @@ void describe(Archive& archive, R& intention) {
     archive.field("CreatedAt", intention.created_at, {.omit_empty = true, .hidden_from_filter = true});
     archive.field("UpdatedAt", intention.updated_at, {.omit_empty = true, .hidden_from_filter = true});
   }
-  archive.field("ID", intention.id, kOmitted);
-  archive.field("Description", intention.description, kOmitted);
+  archive.field("ID", intention.id, optional);
+  archive.field("Description", intention.description, optional);
   archive.field("SourceNS", name_space);
   archive.field("SourceName", intention.source);
   archive.field("DestinationNS", name_space);
   archive.field("DestinationName", intention.destination);
-  archive.field("SourcePeer", intention.source_peer, kOmitted);
+  archive.field("SourcePeer", intention.source_peer, optional);
   archive.field("SourceType", intention.source_type);
-  archive.field("Action", intention.action, kOmitted);
-  archive.field("Permissions", intention.permissions, kOmitted);
-  archive.field("JWT", intention.jwt, kOmitted);
-  archive.field("Meta", intention.meta, kOmitted);
+  archive.field("Action", intention.action, optional);
+  archive.field("Permissions", intention.permissions, optional);
+  archive.field("JWT", intention.jwt, optional);
+  archive.field("Meta", intention.meta, optional);
   archive.field("Precedence", intention.precedence);
   archive.bytes("Hash", intention.hash, {.omit_empty = true, .hidden_from_filter = true});
   archive.field("CreateIndex", intention.index.create, {.hidden_from_filter = true});

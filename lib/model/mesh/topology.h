@@ -36,7 +36,7 @@ struct GatewayService {
 
 template <class Archive, codec::Described<GatewayService> R>
 void describe(Archive& archive, R& row) {
-  const codec::FieldOptions kOmitted{.omit_empty = true};
+  const codec::FieldOptions optional{.omit_empty = true};
   ServiceKey gateway{row.gateway}, service{row.service};
   archive.field("Gateway", gateway);
   archive.field("Service", service);
@@ -45,15 +45,15 @@ void describe(Archive& archive, R& row) {
     row.service = std::move(service.name);
   }
   archive.field("GatewayKind", row.gateway_kind);
-  archive.field("Port", row.port, kOmitted);
-  archive.field("Protocol", row.protocol, kOmitted);
-  archive.field("Hosts", row.hosts, kOmitted);
-  archive.field("CAFile", row.ca_file, kOmitted);
-  archive.field("CertFile", row.cert_file, kOmitted);
-  archive.field("KeyFile", row.key_file, kOmitted);
-  archive.field("SNI", row.sni, kOmitted);
-  archive.field("FromWildcard", row.from_wildcard, kOmitted);
-  archive.field("ServiceKind", row.service_kind, kOmitted);
+  archive.field("Port", row.port, optional);
+  archive.field("Protocol", row.protocol, optional);
+  archive.field("Hosts", row.hosts, optional);
+  archive.field("CAFile", row.ca_file, optional);
+  archive.field("CertFile", row.cert_file, optional);
+  archive.field("KeyFile", row.key_file, optional);
+  archive.field("SNI", row.sni, optional);
+  archive.field("FromWildcard", row.from_wildcard, optional);
+  archive.field("ServiceKind", row.service_kind, optional);
   archive.field("CreateIndex", row.index.create);
   archive.field("ModifyIndex", row.index.modify);
 }

@@ -348,7 +348,7 @@ void IssuedCertificate::on_answer(const model::Answer& authority) {
 namespace {
 
 std::string as_file(const rpc::AgentSettings& settings) {
-  const codec::FieldOptions kIfSaid{.omit_empty = true};
+  const codec::FieldOptions optional{.omit_empty = true};
   std::string json;
   codec::JsonWriter writer(json, codec::JsonStyle::kPretty);
   const auto stanza = [&](std::string_view name) {
@@ -356,7 +356,7 @@ std::string as_file(const rpc::AgentSettings& settings) {
     writer.begin_object();
   };
   writer.begin_object();
-  writer.field("primary_datacenter", settings.primary_datacenter, kIfSaid);
+  writer.field("primary_datacenter", settings.primary_datacenter, optional);
   writer.field("retry_join", settings.gossip.retry_join);
   if (const auto& encryption = settings.gossip.encryption) {
     writer.field("encrypt", encryption->key);
@@ -365,9 +365,9 @@ std::string as_file(const rpc::AgentSettings& settings) {
   }
   stanza("acl");
   writer.field("enabled", settings.acl.enabled);
-  writer.field("default_policy", settings.acl.default_policy, kIfSaid);
-  writer.field("down_policy", settings.acl.down_policy, kIfSaid);
-  writer.field("token_ttl", settings.acl.token_ttl, kIfSaid);
+  writer.field("default_policy", settings.acl.default_policy, optional);
+  writer.field("down_policy", settings.acl.down_policy, optional);
+  writer.field("token_ttl", settings.acl.token_ttl, optional);
   writer.field("enable_key_list_policy", settings.acl.enable_key_list_policy);
   writer.field("conceal", settings.acl.conceal);
   writer.field("tokens", base::Labels{{"agent", settings.acl.tokens.agent}});
@@ -375,8 +375,8 @@ std::string as_file(const rpc::AgentSettings& settings) {
   stanza("tls");
   stanza("defaults");
   writer.field("verify_server_hostname", settings.tls.verify_server_hostname);
-  writer.field("tls_cipher_suites", settings.tls.cipher_suites, kIfSaid);
-  writer.field("tls_min_version", settings.tls.min_version, kIfSaid);
+  writer.field("tls_cipher_suites", settings.tls.cipher_suites, optional);
+  writer.field("tls_min_version", settings.tls.min_version, optional);
   for (int open = 3; open > 0; --open) writer.end_object();
   return json;
 }

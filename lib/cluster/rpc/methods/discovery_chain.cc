@@ -20,13 +20,13 @@ template <>
 struct QueryFields<model::CompileChain> {
   template <class Archive, class R>
   static void describe(Archive& archive, R& query) {
-    const codec::FieldOptions kOmitted{.omit_empty = true};
+    const codec::FieldOptions optional{.omit_empty = true};
     model::MeshGateway gateway{query.mesh_gateway};
     archive.field("Name", query.service);
-    archive.field("EvaluateInDatacenter", query.datacenter, kOmitted);
-    archive.field("OverrideProtocol", query.protocol, kOmitted);
-    archive.field("OverrideMeshGateway", gateway, kOmitted);
-    archive.duration("OverrideConnectTimeout", query.connect_timeout, kOmitted);
+    archive.field("EvaluateInDatacenter", query.datacenter, optional);
+    archive.field("OverrideProtocol", query.protocol, optional);
+    archive.field("OverrideMeshGateway", gateway, optional);
+    archive.duration("OverrideConnectTimeout", query.connect_timeout, optional);
     if constexpr (!std::is_const_v<R>) query.mesh_gateway = std::move(gateway.mode);
   }
 };

@@ -64,17 +64,17 @@ void write_stream_status(codec::JsonWriter& writer, const model::StreamStatus& s
 }
 
 void write_peering(codec::JsonWriter& writer, const model::Peering& peering) {
-  const codec::FieldOptions kOptional{.omit_empty = true};
+  const codec::FieldOptions optional{.omit_empty = true};
   writer.begin_object();
   writer.field("ID", peering.id);
   writer.field("Name", peering.name);
-  writer.field("DeletedAt", peering.deleted_at, kOptional);
-  writer.field("Meta", peering.meta, kOptional);
+  writer.field("DeletedAt", peering.deleted_at, optional);
+  writer.field("Meta", peering.meta, optional);
   writer.field("State", model::to_string(peering.state));
-  writer.field("PeerID", peering.peer_id, kOptional);
-  writer.field("PeerCAPems", peering.peer_ca_pems, kOptional);
-  writer.field("PeerServerName", peering.peer_server_name, kOptional);
-  writer.field("PeerServerAddresses", peering.peer_server_addresses, kOptional);
+  writer.field("PeerID", peering.peer_id, optional);
+  writer.field("PeerCAPems", peering.peer_ca_pems, optional);
+  writer.field("PeerServerName", peering.peer_server_name, optional);
+  writer.field("PeerServerAddresses", peering.peer_server_addresses, optional);
   writer.key("StreamStatus");
   write_stream_status(writer, peering.stream);
   writer.field("CreateIndex", peering.index.create);
@@ -83,7 +83,7 @@ void write_peering(codec::JsonWriter& writer, const model::Peering& peering) {
   writer.begin_object();
   writer.field("Partition", peering.remote.partition);
   writer.field("Datacenter", peering.remote.datacenter);
-  writer.field("Locality", peering.remote.locality, kOptional);
+  writer.field("Locality", peering.remote.locality, optional);
   writer.end_object();
   writer.end_object();
 }
