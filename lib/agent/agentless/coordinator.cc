@@ -15,7 +15,6 @@
 namespace discovery::agentless {
 namespace {
 
-using health::Health;
 using model::AgentlessChange;
 
 constexpr Duration kTick = std::chrono::milliseconds(100);
@@ -28,11 +27,6 @@ constexpr std::size_t kMaxOwnWrites = 256;
 constexpr std::size_t kMaxListedPending = 512;
 
 std::string key_of(std::string_view check_id) { return state::table_key({model::kAgentlessNode, check_id}); }
-
-Health health_of(std::string_view status) {
-  if (status == model::kPassing) return Health::kPassing;
-  return status == model::kWarning ? Health::kWarning : Health::kCritical;
-}
 
 bool is_reapable(const Check& check) {
   // A mistake in the settings must not delete instances.
@@ -67,14 +61,7 @@ void Coordinator::inherit(const std::vector<PendingCheck>& pending, Duration rec
     index_.refresh(check.key);
     const auto entry = tracked_.find(check.key);
     if (entry == tracked_.end() || entry->second.defined != check.defined) continue;
-    Tracked& tracked = entry->second;
-    tracked.counts.resume(check, received_at);
-    if (!check.server.empty()) {
-      tracked.suspicion = std::make_unique<Suspicion>();
-      tracked.suspicion->raised_by = check.server;
-      tracked.suspicion->answered.insert(check.server);
-      tracked.suspicion->results[check.server].status = check.status;
-    }
+    entry->second.judge.resume(check, *entry->second.record, received_at);
     pending_.insert(check.key);
   }
 }
@@ -94,10 +81,7 @@ void Coordinator::on_check(const std::string& key, const Check* check) {
   const auto [entry, added] =
       tracked_.try_emplace(key, Tracked{.defined = check->defined, .written_at = now()});
   entry->second.record = check->record;
-  // The first result of a new check counts at once. After an election, it must not.
-  const bool is_new = record.index.modify == record.index.create && record.status == model::kCritical;
-  if (added)
-    entry->second.counts = {check->spec, is_new ? std::nullopt : std::optional(health_of(record.status))};
+  if (added) entry->second.judge = {check->spec, record, roster_.began()};
 
   const bool can_expire = check->spec.ttl > Duration::zero() && record.status != model::kCritical;
   if (can_expire && !expiry_.contains(key)) expiry_.set(key, base::deadline_after(now(), check->spec.ttl));
@@ -227,29 +211,20 @@ model::Outcome Coordinator::take_report(const model::CheckReport& report) {
 }
 
 std::vector<PendingCheck> Coordinator::list_pending() {
-  const auto is_pending = [](const Tracked& tracked) {
-    return tracked.counts.is_pending() || (tracked.suspicion && tracked.record->status != model::kCritical);
-  };
   std::vector<PendingCheck> listed;
   for (auto key = pending_.begin(); key != pending_.end() && listed.size() < kMaxListedPending;) {
     const auto entry = tracked_.find(*key);
-    if (entry == tracked_.end() || !is_pending(entry->second)) {
+    if (entry == tracked_.end() || !entry->second.judge.is_pending(*entry->second.record)) {
       key = pending_.erase(key);
       continue;
     }
     const Tracked& tracked = entry->second;
     listed.push_back({*key++, tracked.defined});
-    tracked.counts.save(listed.back(), now());
-    if (!tracked.suspicion || tracked.suspicion->results.empty()) continue;
-    const auto& [server, result] = *tracked.suspicion->results.begin();
-    if (result.status == kRefusedStatus) continue;  // it counts only while that server leads
-    listed.back().server = server;
-    listed.back().status = result.status;
+    tracked.judge.save(listed.back(), *tracked.record, now());
   }
   return listed;
 }
 
-/// One server is enough for a success or an improvement.
 void Coordinator::judge(const model::CheckObservation& observation, const std::string& reporter) {
   const std::string& key = observation.key;
   if (!tracked_.contains(key)) index_.refresh(key);
@@ -257,62 +232,10 @@ void Coordinator::judge(const model::CheckObservation& observation, const std::s
   const state::Snapshot state = server_.store().snapshot();
   const auto* record = state.table<state::CheckTable>().find(key);
   if (record == nullptr || entry == tracked_.end() || entry->second.defined != observation.defined) return;
-  Tracked& tracked = entry->second;
-  Duration began = now() - observation.age;
-  if (observation.confirms && !tracked.suspicion) return;
-  if (!observation.confirms && observation.status == model::kCritical && roster_.was_absent(reporter, began))
-    return;
-  std::optional<Verdict> seen = Verdict{observation.status, observation.output};
-  const bool improves = health_of(seen->status) < health_of(record->value()->status);
-  const bool predates_failure = began < tracked.failed_at || (!observation.confirms && tracked.suspicion &&
-                                                              began < tracked.suspicion->began);
-  if ((improves || seen->status == model::kPassing) && predates_failure) return;
-  if (seen->status == model::kPassing) {
-    tracked.passed_at = std::max(tracked.passed_at, began);
-    if (observation.confirms) roster_.note_false_alarm(tracked.suspicion->raised_by, now());
-  } else if (!decides_alone_ && !improves) {
-    pending_.insert(key);
-    seen = weigh(tracked, observation, reporter);
-    if (!seen) return;
-    began = tracked.suspicion->began;
-  }
-  if (seen->status != model::kPassing) tracked.failed_at = std::max(tracked.failed_at, began);
-  tracked.suspicion.reset();
-  began = std::max(began, roster_.began());  // or the rerun after an election would count too
-  if (const std::optional<Health> status = tracked.counts.count(health_of(seen->status), began))
-    verdicts_[key] = {std::string(health::to_string(*status)), std::move(seen->output)};
-  if (tracked.counts.is_pending()) pending_.insert(key);
-}
-
-/// The better result of two servers, once it has them. A follower that refuses the target abstains, because
-/// the leader's settings decide on removals. If all others abstain, one result is enough.
-std::optional<Coordinator::Verdict> Coordinator::weigh(Tracked& tracked,
-                                                       const model::CheckObservation& observation,
-                                                       const std::string& reporter) {
-  const model::HealthCheck& record = *tracked.record;
-  const Duration began = now() - observation.age;
-  if (!tracked.suspicion) {
-    tracked.suspicion = std::make_unique<Suspicion>();
-    tracked.suspicion->raised_by = reporter;
-    tracked.suspicion->began = began;
-  } else if (began < tracked.passed_at || (!observation.confirms && began < roster_.began())) {
-    // It confirms nothing: a later probe has passed, or it may stem from the outage before this term.
-    roster_.request_confirmation(observation.key, record, tracked.suspicion->answered);
-    return std::nullopt;
-  }
-  Suspicion& suspicion = *tracked.suspicion;
-  suspicion.answered.insert(reporter);
-  if (observation.status != kRefusedStatus || reporter == roster_.leader())
-    suspicion.results[reporter] = {observation.status, observation.output};
-  if (suspicion.results.size() < 2 &&
-      roster_.request_confirmation(observation.key, record, suspicion.answered))
-    return std::nullopt;
-  if (suspicion.results.empty() || suspicion.answered.size() < 2) return std::nullopt;
-  // An inherited result has no output.
-  const auto rank = [](const auto& each) {
-    return std::pair(health_of(each.second.status), each.second.output.empty());
-  };
-  return std::ranges::min_element(suspicion.results, {}, rank)->second;
+  Judge& judge = entry->second.judge;
+  if (auto verdict = judge.take(observation, reporter, {*record->value(), roster_, now(), decides_alone_}))
+    verdicts_[key] = *std::move(verdict);
+  if (judge.is_pending(*record->value())) pending_.insert(key);
 }
 
 std::optional<Check> Coordinator::find_tracked(const std::string& key) const {

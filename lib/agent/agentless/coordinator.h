@@ -12,8 +12,8 @@
 
 #include "lib/agent/agentless/check_index.h"
 #include "lib/agent/agentless/contact.h"
+#include "lib/agent/agentless/judge.h"
 #include "lib/agent/agentless/roster.h"
-#include "lib/agent/agentless/tally.h"
 #include "lib/agent/health/deadlines.h"
 #include "lib/cluster/server/server.h"
 #include "lib/foundation/base/lifetime.h"
@@ -50,25 +50,12 @@ class Coordinator {
   /// @}
 
  private:
-  struct Verdict {
-    std::string status, output;
-  };
-  /// Results that are no success, until they are confirmed or contradicted.
-  struct Suspicion {
-    std::string raised_by;
-    Duration began{};  ///< the probe that raised it
-    std::set<std::string> answered;
-    std::map<std::string, Verdict> results;  ///< by server
-  };
   struct Tracked {
     model::CheckPtr record{};
     Index defined = 0;
-    Tally counts{};
-    std::unique_ptr<Suspicion> suspicion{};
+    Judge judge{};
     Duration written_at{};
-    Duration passed_at = Duration::min();  ///< when the latest reported success began
-    Duration failed_at = Duration::min();  ///< the same of any other result that was accepted
-    bool extended = false;                 ///< its TTL has had its grace since the last heartbeat
+    bool extended = false;  ///< its TTL has had its grace since the last heartbeat
   };
 
   Async<model::Outcome> register_checks(model::AgentlessChange change, const Call& call);
@@ -77,8 +64,6 @@ class Coordinator {
   model::Outcome take_report(const model::CheckReport& report);
   std::vector<PendingCheck> list_pending();
   void judge(const model::CheckObservation& observation, const std::string& reporter);
-  std::optional<Verdict> weigh(Tracked& tracked, const model::CheckObservation& observation,
-                               const std::string& reporter);
   /// Nothing if it has changed since on_check().
   std::optional<Check> find_tracked(const std::string& key) const;
   bool is_news(const std::string& key, const model::HealthCheck& record, const Verdict& verdict) const;

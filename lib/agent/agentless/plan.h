@@ -15,19 +15,25 @@ namespace discovery::agentless {
 struct PendingCheck {
   std::string key{};
   Index defined = 0;
+  Index modified = 0;                        ///< of its record
+  Duration known_for{};                      ///< no accepted probe began within this time
   std::int64_t failures = 0, successes = 0;  ///< counted, in a row
   Duration next_count_in{};
   std::string server{}, status{};  ///< a result that awaits confirmation, if any
+  Duration suspected_for{};        ///< since its probe began
 };
 template <class Archive, codec::Described<PendingCheck> R>
 void describe(Archive& archive, R& check) {
   archive.field("Key", check.key);
   archive.field("Defined", check.defined);
+  archive.field("Modified", check.modified);
+  archive.duration("KnownFor", check.known_for);
   archive.field("Failures", check.failures);
   archive.field("Successes", check.successes);
   archive.duration("NextCountIn", check.next_count_in);
   archive.field("Server", check.server);
   archive.field("Status", check.status);
+  archive.duration("SuspectedFor", check.suspected_for);
 }
 
 /// Encoded in Outcome::id.

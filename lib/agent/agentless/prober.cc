@@ -4,6 +4,7 @@
 #include <functional>
 #include <utility>
 
+#include "lib/agent/agentless/judge.h"
 #include "lib/agent/agentless/roster.h"
 #include "lib/foundation/codec/msgpack.h"
 #include "lib/net/dial/refusal.h"
@@ -13,10 +14,6 @@ namespace {
 
 constexpr Duration kBatchDelay = std::chrono::milliseconds(20);
 constexpr Duration kReportTimeout = std::chrono::seconds(1);
-/// How long a result is kept for the next leader.
-constexpr Duration kLongestElection = std::chrono::seconds(20);
-/// The same for an improvement, which counts without a confirmation. Its check runs again instead.
-constexpr Duration kMaxSuccessAge = std::chrono::seconds(3);
 constexpr std::size_t kMaxObservations = 1024;
 constexpr std::size_t kMaxReportBytes = std::size_t{1} << 20;
 
@@ -49,9 +46,6 @@ void Prober::on_check(const std::string& key, const Check* check) {
   if (runs && known != assigned_.end() && known->second.defined == check->defined &&
       same_definition(*known->second.record, *check->record)) {
     Assigned& assigned = known->second;
-    // A probe in flight may be older than the failure, which a later leader could not tell.
-    const bool turned_critical =
-        assigned.record->status != model::kCritical && check->record->status == model::kCritical;
     assigned.record = check->record;
     assigned.moved = !is_own;
     // A result that was on its way when the plan changed may be lost.
@@ -59,7 +53,7 @@ void Prober::on_check(const std::string& key, const Check* check) {
         std::exchange(assigned.generation, generation_) != generation_ && !assigned.settled;
     const std::optional<health::Checker::State> scheduled = checker_.state(key);
     const bool in_flight = scheduled && !scheduled->next_run;
-    if (in_flight ? !turned_critical : is_own && !may_be_lost) return;
+    if (in_flight || (is_own && !may_be_lost)) return;
   }
   if (!is_own) {
     if (assigned_.erase(key) > 0) checker_.remove(key);
@@ -107,11 +101,17 @@ void Prober::observe(const health::Report& result, Index defined, bool confirms)
   if (unsent_.empty() && !reporting_) report_in(kBatchDelay);
   const bool is_refused = result.seen.health == health::Health::kCritical && result.seen.code == 0 &&
                           result.seen.output.find(health::kDialRefusal) != std::string::npos;
-  unsent_[result.check_id] = {
-      {result.check_id, defined,
-       std::string(is_refused ? kRefusedStatus : health::to_string(result.seen.health)),
-       policy_.discard_output ? std::string() : std::move(result.seen.output), confirms, result.latency},
-      env_.clock().monotonic()};
+  enqueue({{result.check_id, defined,
+            std::string(is_refused ? kRefusedStatus : health::to_string(result.seen.health)),
+            policy_.discard_output ? std::string() : std::move(result.seen.output), confirms, result.latency},
+           env_.clock().monotonic()});
+}
+
+/// Of two results of a check, it keeps the one whose probe began later.
+void Prober::enqueue(Unsent result) {
+  const auto [entry, added] = unsent_.try_emplace(result.observation.key);
+  const auto began = [](const Unsent& each) { return each.made_at - each.observation.age; };
+  if (added || began(entry->second) <= began(result)) entry->second = std::move(result);
 }
 
 /// Only a server with a current state reports, and so gets a share.
@@ -149,7 +149,8 @@ void Prober::send_report() {
        !unsent_.empty() && report.observations.size() < kMaxObservations && bytes < kMaxReportBytes;) {
     const auto entry = sent.insert(unsent_.extract(unsent_.begin())).position;
     auto& added = report.observations.emplace_back(entry->second.observation);
-    added.age += env_.clock().monotonic() - entry->second.made_at;
+    added.waited = env_.clock().monotonic() - entry->second.made_at;
+    added.age += added.waited;
     bytes += added.key.size() + added.output.size();
   }
   const auto change = std::make_shared<const model::AgentlessChange>(
@@ -169,13 +170,15 @@ void Prober::on_reply(const Result<model::Outcome>& reply, Batch sent) {
       code != Code::kNotLeader && code != Code::kCancelled)
     answered_at_ = env_.clock().monotonic();
   const bool has_plan = status.ok() && plan.id != 0;
-  if (!has_plan || plan.id != plan_.id) unsent_.merge(sent);  // a leader ignores reports under another plan
+  if (!has_plan || plan.id != plan_.id) {  // a leader ignores reports under another plan
+    for (auto& entry : sent) enqueue(std::move(entry.second));
+  }
   if (has_plan) follow(std::move(plan));
   reporting_ = false;
   report_in(unsent_.empty() || !has_plan ? kReportInterval : kBatchDelay);
 }
 
-bool Prober::has_recent_plan() const { return env_.clock().monotonic() - followed_at_ < kLongestElection; }
+bool Prober::has_recent_plan() const { return env_.clock().monotonic() - followed_at_ < Judge::kMaxWait; }
 
 bool Prober::is_cut_off() const {
   return plan_.id != 0 && env_.clock().monotonic() - answered_at_ > Roster::kGone;
@@ -199,12 +202,6 @@ void Prober::follow(CheckPlan plan) {
   if (plan_.id == previous) return;
   ++generation_;
   planned_at_ = server_.store().snapshot().last_index();
-  std::erase_if(unsent_, [this](const auto& each) {
-    const std::optional<Check> check = index_.find(each.first);
-    const bool may_improve = each.second.observation.status != model::kCritical && check &&
-                             check->record->status != model::kPassing;
-    return followed_at_ - each.second.made_at > (may_improve ? kMaxSuccessAge : kLongestElection);
-  });
   index_.rescan();
 }
 

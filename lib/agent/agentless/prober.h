@@ -49,7 +49,7 @@ class Prober {
   };
   struct Unsent {
     model::CheckObservation observation;
-    Duration made_at;
+    Duration made_at{};
   };
   using Batch = std::map<std::string, Unsent>;
 
@@ -57,6 +57,7 @@ class Prober {
   void on_result(const health::Report& result);
   void on_confirmation(const health::Report& result);
   void observe(const health::Report& result, Index defined, bool confirms);
+  void enqueue(Unsent result);
   void report_in(Duration delay);
   void ensure_node();
   Call own_call();

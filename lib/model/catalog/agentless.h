@@ -47,6 +47,7 @@ struct CheckObservation {
   std::string status{}, output{};
   bool confirms = false;  ///< the leader has requested this probe
   Duration age{};         ///< since the probe began
+  Duration waited{};      ///< since it ended
 };
 template <class Archive, codec::Described<CheckObservation> R>
 void describe(Archive& archive, R& observation) {
@@ -56,6 +57,7 @@ void describe(Archive& archive, R& observation) {
   archive.field("Output", observation.output);
   archive.field("Confirms", observation.confirms);
   archive.duration("Age", observation.age);
+  archive.duration("Waited", observation.waited);
 }
 
 /// What each server sends the leader several times a second.

@@ -1,0 +1,147 @@
+#include "lib/agent/agentless/judge.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <set>
+#include <string_view>
+#include <tuple>
+#include <utility>
+
+#include "lib/agent/agentless/policy.h"
+
+namespace discovery::agentless {
+namespace {
+
+using health::Health;
+
+Health health_of(std::string_view status) {
+  if (status == model::kPassing) return Health::kPassing;
+  return status == model::kWarning ? Health::kWarning : Health::kCritical;
+}
+
+/// The first result of a new check counts at once. After an election, it must not.
+std::optional<Health> measured_health(const model::HealthCheck& record) {
+  if (record.index.modify == record.index.create && record.status == model::kCritical) return std::nullopt;
+  return health_of(record.status);
+}
+
+}  // namespace
+
+Judge::Judge(const model::CheckSpec& spec, const model::HealthCheck& record, Duration term_began)
+    : tally_(spec, measured_health(record)), known_since_(term_began) {}
+
+std::optional<Verdict> Judge::take(const model::CheckObservation& result, const std::string& server,
+                                   const Context& context) {
+  const Duration began = context.now - result.age;
+  const Health health = health_of(result.status);
+  const bool is_usable = result.waited <= kMaxWait && !is_overruled(health, began);
+  const bool improves = health < health_of(context.record.status);
+
+  if (!improves && health != Health::kPassing) {
+    if (is_usable && may_vote(result, server, context)) {
+      // The leader's settings decide on removals.
+      const bool abstains = result.status == kRefusedStatus && server != context.roster.leader();
+      add_vote({server, {result.status, result.output}, began, abstains});
+    }
+    return count_votes(result.key, context);
+  }
+
+  const bool predates_vote = !votes_.empty() && began < suspected_at_;
+  if (!is_usable || began < known_since_ ||
+      (improves && (predates_vote || result.waited > kMaxImprovementWait))) {
+    if (improves) awaits_result_ = true;
+    if (improves || !votes_.empty()) request_probe(result.key, context);
+    return std::nullopt;
+  }
+  if (result.confirms && health == Health::kPassing && !votes_.empty() && !predates_vote)
+    context.roster.note_false_alarm(votes_.front().server, context.now);
+  std::optional<Verdict> verdict = accept({result.status, result.output}, began, began, context);
+  if (!votes_.empty()) request_probe(result.key, context);
+  return verdict;
+}
+
+bool Judge::is_overruled(Health health, Duration began) const {
+  for (std::size_t other = 0; other < accepted_at_.size(); ++other) {
+    if (other != static_cast<std::size_t>(health) && began < accepted_at_[other]) return true;
+  }
+  return false;
+}
+
+bool Judge::may_vote(const model::CheckObservation& result, const std::string& server,
+                     const Context& context) const {
+  const Duration began = context.now - result.age;
+  // A requested probe may take longer than a term, or than its server stays in contact.
+  if (result.confirms) return (awaits_result_ || !votes_.empty()) && began >= known_since_;
+  if (result.status == model::kCritical && context.roster.was_absent(server, began)) return false;
+  // Failures from the outage before this term must not confirm each other.
+  return votes_.empty() || began >= context.roster.began();
+}
+
+void Judge::add_vote(Vote vote) {
+  if (votes_.empty()) suspected_at_ = vote.began;
+  const auto earlier = std::ranges::find(votes_, vote.server, &Vote::server);
+  if (earlier == votes_.end()) return votes_.push_back(std::move(vote));
+  if (earlier->began <= vote.began) *earlier = std::move(vote);
+}
+
+/// The better result of two servers counts. If all others abstain, one result is enough.
+std::optional<Verdict> Judge::count_votes(const std::string& key, const Context& context) {
+  if (votes_.empty()) return std::nullopt;
+  const auto results = std::ranges::count(votes_, false, &Vote::abstains);
+  if (results < 2 && request_probe(key, context)) return std::nullopt;
+  if (results == 0 || (votes_.size() < 2 && !context.decides_alone)) return std::nullopt;
+  const auto rank = [](const Vote& vote) {  // an inherited vote has no output
+    return std::tuple(vote.abstains, health_of(vote.verdict.status), vote.verdict.output.empty());
+  };
+  return accept(std::ranges::min_element(votes_, {}, rank)->verdict, suspected_at_,
+                std::ranges::max_element(votes_, {}, &Vote::began)->began, context);
+}
+
+bool Judge::request_probe(const std::string& key, const Context& context) const {
+  std::set<std::string> answered;
+  for (const Vote& vote : votes_) answered.insert(vote.server);
+  return context.roster.request_confirmation(key, context.record, answered);
+}
+
+std::optional<Verdict> Judge::accept(Verdict verdict, Duration first_began, Duration last_began,
+                                     const Context& context) {
+  const Health health = health_of(verdict.status);
+  Duration& accepted_at = accepted_at_.at(static_cast<std::size_t>(health));
+  accepted_at = std::max(accepted_at, last_began);
+  awaits_result_ = false;
+  std::erase_if(votes_, [&](const Vote& vote) { return vote.began <= last_began; });
+  if (!votes_.empty()) suspected_at_ = std::ranges::min_element(votes_, {}, &Vote::began)->began;
+  // Not before this term, or the rerun after an election would count too.
+  const std::optional<Health> status = tally_.count(health, std::max(first_began, context.roster.began()));
+  if (!status) return std::nullopt;
+  verdict.status = health::to_string(*status);
+  return verdict;
+}
+
+bool Judge::is_pending(const model::HealthCheck& record) const {
+  return awaits_result_ || tally_.is_pending() || (!votes_.empty() && record.status != model::kCritical);
+}
+
+void Judge::save(PendingCheck& check, const model::HealthCheck& record, Duration now) const {
+  check.modified = record.index.modify;
+  check.known_for = now - std::max(known_since_, std::ranges::max(accepted_at_));
+  tally_.save(check, now);
+  // A refusal counts only while its server leads.
+  const auto vote =
+      std::ranges::find_if(votes_, [](const Vote& each) { return each.verdict.status != kRefusedStatus; });
+  if (vote == votes_.end()) return;
+  check.server = vote->server;
+  check.status = vote->verdict.status;
+  check.suspected_for = now - suspected_at_;
+}
+
+void Judge::resume(const PendingCheck& check, const model::HealthCheck& record, Duration saved_at) {
+  if (check.modified != record.index.modify) return;
+  known_since_ = saved_at - check.known_for;
+  awaits_result_ = true;
+  tally_.resume(check, saved_at);
+  if (!check.server.empty())
+    add_vote({check.server, {check.status, {}}, saved_at - check.suspected_for, false});
+}
+
+}  // namespace discovery::agentless

@@ -1,0 +1,76 @@
+#pragma once
+
+#include <array>
+#include <chrono>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "lib/agent/agentless/roster.h"
+#include "lib/agent/agentless/tally.h"
+
+namespace discovery::agentless {
+
+struct Verdict {
+  std::string status, output;
+};
+
+/// Turns the servers' results of one check into its status, for one term. Pure: it is told the time.
+///
+/// - Results are ordered by the start of their probes. One that a later probe has overruled is ignored.
+/// - One server is enough for a success or an improvement. Other results need a second server.
+/// - An improvement that is old, or whose order is unknown, only causes another probe.
+class Judge {
+ public:
+  /// How long a result may wait for a leader.
+  static constexpr Duration kMaxWait = std::chrono::seconds(20);
+  static constexpr Duration kMaxImprovementWait = std::chrono::seconds(3);
+
+  struct Context {
+    const model::HealthCheck& record;
+    Roster& roster;  ///< receives requests for probes, and false alarms
+    Duration now;
+    bool decides_alone;  ///< there is no second server
+  };
+
+  Judge() = default;
+  Judge(const model::CheckSpec& spec, const model::HealthCheck& record, Duration term_began);
+
+  /// Nothing while the status stays as it is. REQUIRES: `server` is in the roster.
+  std::optional<Verdict> take(const model::CheckObservation& result, const std::string& server,
+                              const Context& context);
+
+  /// Whether the next leader needs more than the record.
+  bool is_pending(const model::HealthCheck& record) const;
+  void save(PendingCheck& check, const model::HealthCheck& record, Duration now) const;
+  /// Continues what was saved at that time, unless the record has changed since.
+  void resume(const PendingCheck& check, const model::HealthCheck& record, Duration saved_at);
+
+ private:
+  /// A server's latest result that needs a second server.
+  struct Vote {
+    std::string server;
+    Verdict verdict;
+    Duration began;
+    bool abstains;
+  };
+
+  bool is_overruled(health::Health health, Duration began) const;
+  bool may_vote(const model::CheckObservation& result, const std::string& server,
+                const Context& context) const;
+  void add_vote(Vote vote);
+  std::optional<Verdict> count_votes(const std::string& key, const Context& context);
+  bool request_probe(const std::string& key, const Context& context) const;
+  std::optional<Verdict> accept(Verdict verdict, Duration first_began, Duration last_began,
+                                const Context& context);
+
+  Tally tally_;
+  Duration known_since_{};  ///< an earlier leader may have overruled probes that began before
+  /// By health::Health: the start of the latest accepted probe.
+  std::array<Duration, 3> accepted_at_{Duration::min(), Duration::min(), Duration::min()};
+  std::vector<Vote> votes_;
+  Duration suspected_at_{};  ///< the start of the probe that opened the vote
+  bool awaits_result_ = false;
+};
+
+}  // namespace discovery::agentless
