@@ -5,8 +5,10 @@
 """
 
 import os
+import pathlib
 import subprocess
 import sys
+import time
 
 from harness.agent import DAEMON
 from harness.cluster import DEFAULT_DENY, ROOT_TOKEN, SERVERS, call, healthy_leader, run, start_agent, start_server, wait_for
@@ -92,6 +94,38 @@ def check_authors():
     process.kill()
 
 
+def check_upgraded_non_voter():
+    """The old version drops the purge markers from its snapshot, so an upgrade alone must not give it a vote."""
+    address, path = "127.0.0.3", "kv-history/versions/last/?recurse&stale"
+
+    def logged(text):
+        return any(f"{address}:8300 {text}" in log.read_text() for log in pathlib.Path().glob("s?.log"))
+
+    def stop(process):
+        process.terminate()
+        process.wait()
+
+    def last_snapshot():
+        return call(address, "agent/self")["Stats"]["raft"]["last_snapshot_index"]
+
+    process = start_agent("late", address, "-server", program=OLD_PROGRAM)
+    wait_for("the warning", lambda: logged("has feature level"))
+    time.sleep(5)  # until the leader's next polls
+    before = last_snapshot()
+    wait_for("its own snapshot", lambda: call(FIRST, "kv/large", "x" * 500_000) and last_snapshot() != before)
+    stop(process)
+    process = start_agent("late", address, "-server")
+    wait_for("the remedy", lambda: logged("has stored its state with feature level"), 90)
+    time.sleep(15)  # longer than server_stabilization_time
+    healthy_leader()
+    assert call(address, path) != call(FIRST, path)
+    stop(process)
+    os.rename("late/raft", "late/old-raft")
+    start_agent("late", address, "-server")
+    healthy_leader((*SERVERS, address))
+    assert call(address, path) == call(FIRST, path)
+
+
 def scenario():
     check_authors()
     old = start_server(OLD, program=OLD_PROGRAM)
@@ -108,6 +142,7 @@ def scenario():
     wait_for("a purge marker", lambda: check_purge(f"upgraded{next(attempts)}/"))
     assert check_purge("last/")
     assert check_lock("last/") == 1
+    check_upgraded_non_voter()
 
 
 if __name__ == "__main__":

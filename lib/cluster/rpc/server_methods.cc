@@ -71,7 +71,8 @@ void raft_stats(ServerCalls& server, Received /*arguments*/, Replied done) {
   const model::LogStanding log = server.standing();
   std::string reply;
   MsgpackWriter writer = writer_of(reply);
-  writer.map(3 + (log.feature_level > 0 ? 1U : 0U) + (log.defaults ? 3U : 0U));
+  writer.map(3 + (log.feature_level > 0 ? 1U : 0U) + (log.state_rebuilt ? 1U : 0U) +
+             (log.defaults ? 3U : 0U));
   if (log.defaults) {  // ours
     writer.field("ACLsEnabled", log.defaults->acls_enabled);
     writer.field("ACLDefaultAllow", log.defaults->acl_allow);
@@ -81,6 +82,7 @@ void raft_stats(ServerCalls& server, Received /*arguments*/, Replied done) {
   writer.field("LastContact", log.last_contact ? base::format_go_duration(*log.last_contact) : "never");
   writer.field("LastIndex", log.index);
   writer.field("LastTerm", log.term);
+  if (log.state_rebuilt) writer.field("StateRebuilt", true);  // ours
   done(std::move(reply));
 }
 

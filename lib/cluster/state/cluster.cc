@@ -17,12 +17,12 @@ constexpr std::string_view kAutopilot = "autopilot";
 
 constexpr std::string_view kLevelToJoinKey = "discovery/level-to-join";
 
-unsigned stored_level_to_join(const auto& state) {
+std::optional<unsigned> stored_level(const auto& state, std::string_view key) {
+  const auto* const leaf = state.template table<SystemMetadataTable>().find(key);
+  if (leaf == nullptr) return std::nullopt;
+  const std::string& text = leaf->value().value;
   unsigned level = 0;
-  if (const auto* leaf = state.template table<SystemMetadataTable>().find(kLevelToJoinKey)) {
-    const std::string& text = leaf->value().value;
-    std::from_chars(text.data(), text.data() + text.size(), level);
-  }
+  std::from_chars(text.data(), text.data() + text.size(), level);
   return level;
 }
 
@@ -57,10 +57,20 @@ void note_metadata(Transaction& tx, const model::SystemMetadataCommand& command)
   tx.bump(kMetadataRow);
 }
 
-unsigned level_to_join(const Snapshot& snapshot) { return stored_level_to_join(snapshot); }
+std::string copy_level_key(std::string_view server_id) {
+  return "discovery/copy-level/" + std::string(server_id);
+}
+
+std::optional<unsigned> copy_level(const Snapshot& snapshot, std::string_view server_id) {
+  return stored_level(snapshot, copy_level_key(server_id));
+}
+
+unsigned level_to_join(const Snapshot& snapshot) {
+  return stored_level(snapshot, kLevelToJoinKey).value_or(0);
+}
 
 void raise_level_to_join(Transaction& tx, unsigned level) {
-  if (stored_level_to_join(tx) < level)
+  if (stored_level(tx, kLevelToJoinKey) < level)
     note_metadata(tx, {std::string(kLevelToJoinKey), std::to_string(level)});
 }
 

@@ -4,6 +4,8 @@
 /// What the log holds about the cluster itself: how its servers are looked after, what is noted about it, and
 /// what datacenters say of their gateways. Deterministic.
 
+#include <optional>
+#include <string>
 #include <string_view>
 
 #include <discovery/status.h>
@@ -31,6 +33,11 @@ void note_metadata(Transaction& transaction, const model::SystemMetadataCommand&
 /// @{
 unsigned level_to_join(const Snapshot& snapshot);
 void raise_level_to_join(Transaction& transaction, unsigned level);
+
+/// The feature level at which a non-voter has stored a state that needed a higher one, if it has.
+std::optional<unsigned> copy_level(const Snapshot& snapshot, std::string_view server_id);
+/// Its key in the system metadata.
+std::string copy_level_key(std::string_view server_id);
 /// @}
 
 /// kFailedPrecondition if it is nobody's word.

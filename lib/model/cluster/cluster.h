@@ -27,6 +27,9 @@ struct LogStanding {
   Index index = 0;
   unsigned feature_level = 0;  ///< of the commands that it understands in full; see Feature
   std::optional<acl::DefaultPolicies> defaults{};  ///< only in Status.RaftStats, for client agents
+  /// Its state comes from the log or from a leader, not from a snapshot that an older release may have
+  /// written.
+  bool state_rebuilt = false;
 };
 
 /// How far a secondary datacenter has copied the primary's ACLs

@@ -27,6 +27,7 @@ struct StandingReply {
   std::string last_contact;
   std::uint64_t last_term = 0, last_index = 0;
   unsigned feature_level = 0;
+  bool state_rebuilt = false;
 };
 template <class Archive, codec::Described<StandingReply> R>
 void describe(Archive& archive, R& reply) {
@@ -34,12 +35,14 @@ void describe(Archive& archive, R& reply) {
   archive.field("LastContact", reply.last_contact);
   archive.field("LastIndex", reply.last_index);
   archive.field("LastTerm", reply.last_term);
+  archive.field("StateRebuilt", reply.state_rebuilt);
 }
 
 Result<model::LogStanding> read_standing(std::string_view bytes) {
   StandingReply reply;
   if (Status status = codec::from_msgpack(bytes, reply); !status.ok()) return status;
   model::LogStanding standing{{}, reply.last_term, reply.last_index, reply.feature_level};
+  standing.state_rebuilt = reply.state_rebuilt;
   if (reply.last_contact == "never") return standing;
   const auto contact = base::parse_go_duration(reply.last_contact);
   if (!contact.ok()) return contact.status();

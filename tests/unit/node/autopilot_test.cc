@@ -176,6 +176,40 @@ TEST_CASE("the feature level of a missing server outlasts restarts and restores"
   CHECK(fleet.wait_for(fleet.backend(0).apply(protection, {})).status().message().empty());
 }
 
+TEST_CASE("an upgraded non-voter gets no vote while its snapshot may lack data", "[node][autopilot]") {
+  Piloted fleet(1);
+  const std::size_t leader = fleet.order[0];
+  const auto apply = [&](const model::Command& command) {
+    REQUIRE(fleet.wait_for(fleet.backend(leader).apply(command, {})).ok());
+  };
+  apply(model::ProtectionCommand{.policy = {.service = "web", .threshold = 0.5}});
+  const std::string archive = fleet.wait_for(fleet.agent(0).control().save_state({}, false))->archive;
+  REQUIRE(fleet.wait_for(fleet.agent(0).control().restore_state({archive}, {})).ok());
+  fleet.world.run_for(20s);  // a new leader would promote at once
+  const std::size_t added = fleet.add("s4", [](agent::Config& config) { config.server = true; });
+  fleet.world.run_for(4s);
+  const std::string id = fleet.agent(added).facts().node_id;
+  REQUIRE(fleet.agent(added).control().stats()["raft"]["last_snapshot_index"] != "0");
+  fleet.crash(added);
+  fleet.world.run_for(5s);
+  const unsigned level = GENERATE(2U, 3U);  // protection needs 3
+  apply(model::SystemMetadataCommand{"discovery/copy-level/" + id, std::to_string(level)});
+  if (GENERATE(false, true))
+    REQUIRE(fleet.eventually([&] { return fleet.view(leader).servers.size() == 3; }));
+  fleet.restart(added);
+  fleet.crash(leader);
+  fleet.restart(leader);
+  fleet.world.run_for(40s);
+  CHECK(fleet.view(leader).servers.size() == 4);
+  CHECK(fleet.votes(leader, id) == (level == 3));
+
+  fleet.crash(added);
+  fleet.wipe(added);
+  fleet.config_of(added).node_id = id;
+  fleet.restart(added);
+  CHECK(fleet.eventually([&] { return fleet.votes(leader, id); }));
+}
+
 TEST_CASE("a non-voter below the level to join is removed, but no voter", "[node][autopilot]") {
   Piloted fleet(1);
   const std::size_t leader = fleet.order[0];

@@ -258,18 +258,45 @@ std::vector<model::SystemMetadataCommand> Autopilot::record_updates() {
   std::vector<model::SystemMetadataCommand> commands = levels_.updates(state, core().configuration());
   for (auto& command : expects_.updates(state, core().configuration()))
     commands.push_back(std::move(command));
+  for (const raft::Server& server : core().configuration().servers) {
+    if (auto command = update_copy_level(server)) commands.push_back(*std::move(command));
+  }
   return commands;
 }
 
-bool Autopilot::supports(const std::string& id, const FeatureUse& use) const {
+/// The level up to which a server's copy of the state is complete. An upgrade alone does not raise it.
+std::optional<unsigned> Autopilot::copy_level(const std::string& id) const {
   const std::optional<unsigned> level = levels_.find(id);
+  const std::optional<unsigned> recorded = state::copy_level(state_.snapshot(), id);
+  return level && recorded ? std::min(level, recorded) : level;
+}
+
+/// The record outlasts a removal, because the server can return with its data.
+std::optional<model::SystemMetadataCommand> Autopilot::update_copy_level(const raft::Server& server) {
+  const state::Snapshot state = state_.snapshot();
+  const std::optional<unsigned> level = levels_.find(server.id);
+  const std::optional<unsigned> recorded = state::copy_level(state, server.id);
+  const bool is_scanned = scanned_configuration_ == core().log().configuration_index();
+  const unsigned needed = std::max(state::level_to_join(state), is_scanned ? in_use_.level : 0);
+  if (!server.votes() && level && *level < needed) {
+    if (recorded && recorded <= level) return std::nullopt;
+    return model::SystemMetadataCommand{state::copy_level_key(server.id), std::to_string(*level)};
+  }
+  const Seen& seen = seen_[server.id];
+  const bool is_rebuilt = seen.log.state_rebuilt && seen.answered >= ended_round_ && level > recorded;
+  if (!recorded || (!server.votes() && !is_rebuilt)) return std::nullopt;
+  return model::SystemMetadataCommand{state::copy_level_key(server.id), {}};
+}
+
+bool Autopilot::supports(const std::string& id, const FeatureUse& use) const {
+  const std::optional<unsigned> level = copy_level(id);
   return level && *level >= use.for_level(*level).level;
 }
 
 /// The leader refuses writes above the level of any member, so a scan stays valid for the members that it
 /// began with.
 bool Autopilot::supports_state(const std::string& id) const {
-  const std::optional<unsigned> level = levels_.find(id);
+  const std::optional<unsigned> level = copy_level(id);
   if (!level) return false;
   return *level >= model::kFeatureLevel ||
          (scanned_configuration_ == core().log().configuration_index() && supports(id, in_use_));
@@ -279,7 +306,7 @@ void Autopilot::scan_features() {
   const Duration now = env_.clock().monotonic();
   const Index configuration = core().log().configuration_index();
   const bool mixed = std::any_of(cluster_.servers.begin(), cluster_.servers.end(), [&](const auto& server) {
-    return levels_.find(server.id).value_or(model::kFeatureLevel) < model::kFeatureLevel;
+    return copy_level(server.id).value_or(model::kFeatureLevel) < model::kFeatureLevel;
   });
   if (!mixed || log_.node().applied() < configuration) return;
   if (now < next_scan_ && configuration == scanned_configuration_) return;
@@ -304,7 +331,7 @@ void Autopilot::guard_features() {
   bool leader_lacks_level = false;
   std::string successor;
   for (const model::ClusterServer& server : cluster().servers) {
-    const std::optional<unsigned> level = levels_.find(server.id);
+    const std::optional<unsigned> level = copy_level(server.id);
     if (successor.empty() && server.votes && server.healthy && level >= model::kFeatureLevel)
       successor = server.id;
     if (!level || supports(server.id, in_use_)) continue;
@@ -312,12 +339,16 @@ void Autopilot::guard_features() {
     leader_lacks_level = leader_lacks_level || server.leads;
     if (!warns && !server.leads) continue;
     next_warning_ = now + kFeatureWarningInterval;
+    const bool is_upgraded = level < levels_.find(server.id);
+    const char* const has = server.leads  ? " leads with"
+                            : is_upgraded ? " has stored its state with"
+                                          : " has";
     env_.log().write(Level::kWarn, "autopilot",
-                     "the server at " + server.address + (server.leads ? " leads with" : " has") +
-                         " feature level " + std::to_string(*level) + ", but the cluster uses level " +
-                         std::to_string(needed.level) + " (" + needed.feature + ")" +
-                         (server.votes ? "" : ", so it gets no vote") +
-                         ": upgrade or remove it, or stop using that feature");
+                     "the server at " + server.address + has + " feature level " + std::to_string(*level) +
+                         ", but the cluster uses level " + std::to_string(needed.level) + " (" +
+                         needed.feature + ")" + (server.votes ? "" : ", so it gets no vote") +
+                         (is_upgraded ? ": stop it, rename raft in its data directory and start it again"
+                                      : ": upgrade or remove it, or stop using that feature"));
   }
   if (!leader_lacks_level || successor != core().options().id) return;
   neighbours_.request_leadership([this, life = lifetime_.token()](const Status& status) {

@@ -53,7 +53,7 @@ class Autopilot {
   unsigned feature_level_of(const std::string& id) const { return levels_.find(id).value_or(0); }
   /// Whether a server is known to support these features.
   bool supports(const std::string& id, const FeatureUse& use) const;
-  /// Whether a server is known to support every feature that the state uses.
+  /// Whether a server is known to support every feature that the state uses, and to have dropped no data.
   bool supports_state(const std::string& id) const;
   /// The fewest voters that cleanup may leave: `min_quorum`, or the largest `bootstrap_expect` among the
   /// servers.
@@ -92,6 +92,8 @@ class Autopilot {
   void judge(model::ClusterServer& server, const model::LogStanding& leader,
              const model::AutopilotConfig& config);
   void sort_voters(std::vector<std::string>& voters);
+  std::optional<unsigned> copy_level(const std::string& id) const;
+  std::optional<model::SystemMetadataCommand> update_copy_level(const raft::Server& server);
   void scan_features();
   void guard_features();
   const raft::Core& core() const { return log_.node().core(); }

@@ -37,7 +37,10 @@ RaftLog::~RaftLog() = default;
 
 Status RaftLog::start(ReplicatedLog::Consumer& consumer) {
   consumer_ = &consumer;
-  return node_->start();
+  starting_ = true;
+  Status status = node_->start();
+  starting_ = false;
+  return status;
 }
 
 std::optional<std::string> RaftLog::cluster_id() const {
@@ -92,8 +95,12 @@ model::LogStanding RaftLog::standing() const {
   } else if (core.last_contact() > Duration::zero()) {
     contact = env_.clock().monotonic() - core.last_contact();
   }
-  return {contact, core.log().term(core.durable()).value_or(core.last().term), core.durable(),
-          model::kFeatureLevel};
+  return {contact,
+          core.log().term(core.durable()).value_or(core.last().term),
+          core.durable(),
+          model::kFeatureLevel,
+          {},
+          state_rebuilt_};
 }
 
 std::vector<std::string> RaftLog::peer_addresses() const {
@@ -157,6 +164,7 @@ Status RaftLog::restore(Index last, const base::Blob& state) {
     return {};
   }
   if (!left_out->ok()) return left_out->status();
+  state_rebuilt_ = !starting_;
   left_out_ = **std::move(left_out);
   for (const auto& [kind, count] : left_out_)
     env_.log().write(

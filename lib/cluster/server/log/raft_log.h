@@ -69,6 +69,8 @@ class RaftLog final : public ReplicatedLog, private raft::Consumer {
   std::uint64_t command_term_ = 0;        ///< of the last applied command
   std::optional<base::Text> unfinished_;  ///< the next entry's command, if it was offered before
   state::LeftOut left_out_;               ///< of the latest state that took the place of another
+  bool starting_ = false;
+  bool state_rebuilt_ = true;  ///< see model::LogStanding
   std::unique_ptr<raft::Node> node_;
 };
 
