@@ -11,6 +11,7 @@ import contextlib
 import math
 import os
 import pathlib
+import sys
 import time
 from collections.abc import Callable
 
@@ -86,8 +87,7 @@ def measure(title: str, start: Callable[[], dict[str, int]], count: int, interva
         time.sleep(rounds * interval)
         cpu, probes = (end - begin for begin, end in zip(before, counters(), strict=True))
         size = (memory() - empty) / count
-        print(f"{title}, {count:,} checks every {interval} s: {cpu / probes * 1e6:.1f} us per probe, "
-              f"{size:,.0f} bytes per instance", flush=True)
+        print(f"| {title} | {count:,} | {interval} s | {cpu / probes * 1e6:.0f} µs | {size / 1000:.1f} kB |", flush=True)
         expect(f"{rounds * count} probes, within 5%", math.isclose(probes, rounds * count, rel_tol=0.05), seen=probes)
         expect("all checks still pass", all_pass())
         os.chdir("/")
@@ -101,14 +101,15 @@ def main() -> None:
                         help="of the checks at ten times the size; default: %(default)s; use 30 on two cores")
     arguments = parser.parse_args()
     enter_own_namespaces()
-    agent_cpu, _ = measure("one agent", start_agent, arguments.instances, 10)
-    cpu, size = measure("three servers", start_servers, arguments.instances, 10)
-    large_cpu, large_size = measure("three servers", start_servers, 10 * arguments.instances, arguments.large_interval)
+    print("| Daemons | Instances | Interval | CPU per probe | Memory per instance |\n| --- | --: | --: | --: | --: |")
+    agent_cpu, _ = measure("One `-dev` agent", start_agent, arguments.instances, 10)
+    cpu, size = measure("Three servers", start_servers, arguments.instances, 10)
+    large_cpu, large_size = measure("Three servers", start_servers, 10 * arguments.instances, arguments.large_interval)
     ratios = {"CPU, servers to agent": cpu / agent_cpu, "CPU, large to small": large_cpu / cpu,
               "memory, large to small": large_size / size}
     for name, ratio in ratios.items():
         print(f"{name}: {ratio:.2f}")
-    expect(f"all ratios are at most {MAX_RATIO}", max(ratios.values()) <= MAX_RATIO)
+    sys.exit(max(ratios.values()) > MAX_RATIO)
 
 
 if __name__ == "__main__":

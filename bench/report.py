@@ -1,11 +1,11 @@
 #!/usr/bin/env python3
-"""Measures the tables of docs/reference/performance.md, writes them into it, and draws its plot.
+"""Measures the tables of docs/reference/performance.md and sizing.md, writes them there, and draws the plot.
 Needs root and an otherwise idle machine.
 
-    bench/report.py [SECTION...]      default: all sections, which takes about 20 minutes after the build
+    bench/report.py [SECTION...]      default: all sections, which takes about 35 minutes after the build
 
-`consul` (1.16.4), `go`, `nsd`, `wrk`, `perf` and `gnuplot` must be on the PATH. A section stands between the comments
-<!-- NAME --> and <!-- end --> of the page. The exit status is 1 if a benchmark has failed; its section then stays as it was.
+`consul` (1.16.4), `go`, `nginx`, `nsd`, `wrk`, `perf` and `gnuplot` must be on the PATH. A section stands between the comments
+<!-- NAME --> and <!-- end --> of its page. The exit status is 1 if a benchmark has failed; its section then stays as it was.
 A missed target is reported, but is no failure.
 """
 
@@ -20,9 +20,10 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 PAGE, PLOT = ROOT / "docs/reference/performance.md", ROOT / "docs/images/performance.svg"
+SIZING_PAGE = ROOT / "docs/reference/sizing.md"
 DAEMON = "build/release/discoveryd"
 WITH_ETCD = ("tests/backend_contract/with_servers", "etcd")
-PROGRAMS = ("consul", "go", "nsd", "wrk", "perf", "gnuplot")
+PROGRAMS = ("consul", "go", "nginx", "nsd", "wrk", "perf", "gnuplot")
 
 # The plot shows the last column of these sections: the peer, and how the first two columns name a row.
 PLOTTED = {"cluster": ("etcd 3.7", "Three servers: {} ({})"), "writes": ("Consul 1.16.4", "One server: {} ({})")}
@@ -43,7 +44,10 @@ def sections(consul: str) -> dict[str, list[str]]:
         "peering": [sys.executable, "bench/peering.py", *beside_consul],
         "audit": ["bench/audit.py", "--duration=1.5"],
         "history": ["bench/kv_history.py", "--duration=1.5"],
+        "agentless": ["bench/agentless.py", "--large-interval=30"],
         "idle": ["bench/single_server.py", "idle"],
+        "scaling": ["bench/scaling.py", "--rounds=3"],
+        "memory": ["bench/state_memory.py", "--mb=500"],
     }
 
 
@@ -52,10 +56,11 @@ def section_pattern(name: str) -> re.Pattern[str]:
 
 
 def write_section(name: str, text: str) -> None:
-    page, count = section_pattern(name).subn(lambda _: f"<!-- {name} -->\n\n{text}\n\n<!-- end -->", PAGE.read_text())
-    if count != 1:
-        sys.exit(f"{PAGE} must have one section <!-- {name} -->, but has {count}")
-    PAGE.write_text(page)
+    pattern = section_pattern(name)
+    pages = [page for page in (PAGE, SIZING_PAGE) for _ in pattern.findall(page.read_text())]
+    if len(pages) != 1:
+        sys.exit(f"the pages must have one section <!-- {name} -->, but have {len(pages)}")
+    pages[0].write_text(pattern.sub(lambda _: f"<!-- {name} -->\n\n{text}\n\n<!-- end -->", pages[0].read_text()))
 
 
 def measure(command: list[str]) -> str | None:
@@ -112,6 +117,7 @@ def main() -> int:
     if os.geteuid() != 0:
         parser.error("run it as root: the benchmarks make network namespaces")
     os.chdir(ROOT)
+    os.environ["DISCOVERY_PRESET"] = "release"
     subprocess.run(["scripts/build", "release", "discoveryd", "change_cost_bench", "kv_load_bench", "kv_load_client"], check=True)
     subprocess.run(["make", "-s", "-C", "bench/side_by_side"], check=True)
     write_section("machine", machine())

@@ -46,9 +46,9 @@ def main() -> int:
         for size in sizes:
             run_server(folder, size, fill=True)
         rounds = [[run_server(folder, size) for size in sizes] for _ in range(options.rounds)]
-    print(f"| | {sizes[0]:,} | {sizes[1]:,} | ratio (range) |\n| --- | --- | --- | --- |")
+    print(f"| Instances | {sizes[0]:,} | {sizes[1]:,} | Ratio (range) |\n| --- | --: | --: | --- |")
     missed = False
-    for column, name in enumerate(("restart, s", "resident, MB")):
+    for column, name in enumerate(("Restart, s", "Resident memory, MB")):
         small, large = (statistics.median(one[side][column] for one in rounds) for side in (0, 1))
         ratios = [one[1][column] / one[0][column] for one in rounds]
         print(f"| {name} | {small:.2f} | {large:.2f} | {statistics.median(ratios):.1f} ({min(ratios):.1f}-{max(ratios):.1f}) |")

@@ -69,7 +69,7 @@ def await_keys(server: Agent, keys: int) -> None:
 def report(step: str, server: Agent) -> None:
     process = pathlib.Path(f"/proc/{server.process.pid}")
     peak = server.memory("VmHWM") / 1e6
-    print(f"{step:24} peak {peak:5.0f} MB, then {server.resident_mb():5.0f} MB", flush=True)
+    print(f"| {step.capitalize()} | {peak:,.0f} | {server.resident_mb():,.0f} |", flush=True)
     (process / "clear_refs").write_text("5")  # resets the peak
 
 
@@ -117,7 +117,7 @@ def main() -> None:
     parser.add_argument("programs", nargs="*", default=[DAEMON])
     options = parser.parse_args()
     for program in options.programs:
-        print(program, flush=True)
+        print(f"{program}\n| Step | Peak, MB | Afterwards, MB |\n| --- | --: | --: |", flush=True)
         with tempfile.TemporaryDirectory() as folder:
             measure(program, pathlib.Path(folder), options.mb * 10**6 // options.value_bytes, options.value_bytes)
 
