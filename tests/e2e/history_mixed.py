@@ -110,7 +110,6 @@ def check_upgraded_non_voter():
 
     process = start_agent("late", address, "-server", program=OLD_PROGRAM)
     wait_for("the warning", lambda: logged("has feature level"))
-    time.sleep(5)  # until the leader's next polls
     before = last_snapshot()
     wait_for("its own snapshot", lambda: call(FIRST, "kv/large", "x" * 500_000) and last_snapshot() != before)
     stop(process)

@@ -271,25 +271,29 @@ std::optional<unsigned> Autopilot::copy_level(const std::string& id) const {
   return level && recorded ? std::min(level, recorded) : level;
 }
 
-/// The record outlasts a removal, because the server can return with its data.
+/// An older non-voter is recorded until a scan clears it, because it may be upgraded at any time. The record
+/// outlasts a removal, because the server can return with its data.
 std::optional<model::SystemMetadataCommand> Autopilot::update_copy_level(const raft::Server& server) {
   const state::Snapshot state = state_.snapshot();
   const std::optional<unsigned> level = levels_.find(server.id);
   const std::optional<unsigned> recorded = state::copy_level(state, server.id);
   const bool is_scanned = scanned_configuration_ == core().log().configuration_index();
-  const unsigned needed = std::max(state::level_to_join(state), is_scanned ? in_use_.level : 0);
+  const unsigned needed =
+      std::max(state::level_to_join(state), is_scanned ? in_use_.level : model::kFeatureLevel);
   if (!server.votes() && level && *level < needed) {
     if (recorded && recorded <= level) return std::nullopt;
     return model::SystemMetadataCommand{state::copy_level_key(server.id), std::to_string(*level)};
   }
   const Seen& seen = seen_[server.id];
-  const bool is_rebuilt = seen.log.state_rebuilt && seen.answered >= ended_round_ && level > recorded;
-  if (!recorded || (!server.votes() && !is_rebuilt)) return std::nullopt;
+  const bool is_rebuilt = server.id == core().options().id
+                              ? log_.standing().state_rebuilt
+                              : seen.log.state_rebuilt && seen.answered >= ended_round_;
+  if (!recorded || (*recorded < needed && !is_rebuilt)) return std::nullopt;
   return model::SystemMetadataCommand{state::copy_level_key(server.id), {}};
 }
 
 bool Autopilot::supports(const std::string& id, const FeatureUse& use) const {
-  const std::optional<unsigned> level = copy_level(id);
+  const std::optional<unsigned> level = levels_.find(id);
   return level && *level >= use.for_level(*level).level;
 }
 
@@ -298,8 +302,8 @@ bool Autopilot::supports(const std::string& id, const FeatureUse& use) const {
 bool Autopilot::supports_state(const std::string& id) const {
   const std::optional<unsigned> level = copy_level(id);
   if (!level) return false;
-  return *level >= model::kFeatureLevel ||
-         (scanned_configuration_ == core().log().configuration_index() && supports(id, in_use_));
+  return *level >= model::kFeatureLevel || (scanned_configuration_ == core().log().configuration_index() &&
+                                            *level >= in_use_.level && supports(id, in_use_));
 }
 
 void Autopilot::scan_features() {
@@ -334,8 +338,8 @@ void Autopilot::guard_features() {
     const std::optional<unsigned> level = copy_level(server.id);
     if (successor.empty() && server.votes && server.healthy && level >= model::kFeatureLevel)
       successor = server.id;
-    if (!level || supports(server.id, in_use_)) continue;
-    const FeatureUse needed = in_use_.for_level(*level);
+    if (!level || (*level >= in_use_.level && supports(server.id, in_use_))) continue;
+    const FeatureUse needed = in_use_.for_level(feature_level_of(server.id));
     leader_lacks_level = leader_lacks_level || server.leads;
     if (!warns && !server.leads) continue;
     next_warning_ = now + kFeatureWarningInterval;

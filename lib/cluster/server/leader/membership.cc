@@ -143,12 +143,15 @@ std::string reason_to_exclude(const Result<model::LogStanding>& standing, bool w
   return standing->last_contact.value_or(kRecentContact) < kRecentContact ? "it has another leader" : "";
 }
 
-/// A server that was added while the first write of a higher level was not yet applied.
+/// A server that was added while the first write of a higher level was not yet applied. Its
+/// level is recorded first, in case it returns after an upgrade.
 std::optional<raft::Change> outdated_non_voter(const raft::Configuration& cluster, const Autopilot& autopilot,
-                                               unsigned needed_level) {
+                                               const state::Snapshot& state) {
   for (const raft::Server& server : cluster.servers) {
     const bool has_known_level = autopilot.supports(server.id, {});
-    if (!server.votes() && has_known_level && autopilot.feature_level_of(server.id) < needed_level)
+    if (!server.votes() && has_known_level &&
+        autopilot.feature_level_of(server.id) < state::level_to_join(state) &&
+        state::copy_level(state, server.id))
       return raft::Change{raft::Change::Kind::kRemove, server.id, {}};
   }
   return std::nullopt;
@@ -360,8 +363,7 @@ void Membership::settle_servers() {
                                                                          : change(*step);
   }
   if (const auto step = pruned_server(known)) return change(*step);
-  if (const auto step =
-          outdated_non_voter(cluster, parts_.autopilot, state::level_to_join(state_.snapshot())))
+  if (const auto step = outdated_non_voter(cluster, parts_.autopilot, state_.snapshot()))
     return change(*step);
   if (const auto step = promotion()) return change(*step);
   if (now - looked_at_servers_ < kServerInterval || !parts_.autopilot.config().cleanup_dead_servers) return;
