@@ -34,11 +34,13 @@ std::optional<Verdict> Judge::take(const model::CheckObservation& result, const 
                                    const Context& context) {
   const Duration began = context.now - result.age;
   const Health health = health_of(result.status);
-  const bool is_usable = result.waited <= kMaxWait && !is_overruled(health, began);
+  const bool is_current = result.waited <= kMaxWait && began >= known_since_ && !is_overruled(health, began);
   const bool improves = health < health_of(context.record.status);
 
   if (!improves && health != Health::kPassing) {
-    if (is_usable && may_vote(result, server, context)) {
+    // An outdated warning would win the vote as the better result.
+    if (health == Health::kWarning && !is_current) return probe_again(result.key, context);
+    if (result.waited <= kMaxWait && may_vote(result, server, context)) {
       // The leader's settings decide on removals.
       const bool abstains = result.status == kRefusedStatus && server != context.roster.leader();
       add_vote({server, {result.status, result.output}, began, abstains});
@@ -47,17 +49,20 @@ std::optional<Verdict> Judge::take(const model::CheckObservation& result, const 
   }
 
   const bool predates_vote = !votes_.empty() && began < suspected_at_;
-  if (!is_usable || began < known_since_ ||
-      (improves && (predates_vote || result.waited > kMaxImprovementWait))) {
-    if (improves) awaits_result_ = true;
-    if (improves || !votes_.empty()) request_probe(result.key, context);
-    return std::nullopt;
-  }
+  if (improves && (!is_current || predates_vote || result.waited > kMaxImprovementWait))
+    return probe_again(result.key, context);
+  if (!is_current) return count_votes(result.key, context);
   if (result.confirms && health == Health::kPassing && !votes_.empty() && !predates_vote)
     context.roster.note_false_alarm(votes_.front().server, context.now);
   std::optional<Verdict> verdict = accept({result.status, result.output}, began, began, context);
   if (!votes_.empty()) request_probe(result.key, context);
   return verdict;
+}
+
+std::nullopt_t Judge::probe_again(const std::string& key, const Context& context) {
+  awaits_result_ = true;
+  request_probe(key, context);
+  return std::nullopt;
 }
 
 bool Judge::is_overruled(Health health, Duration began) const {
@@ -70,6 +75,9 @@ bool Judge::is_overruled(Health health, Duration began) const {
 bool Judge::may_vote(const model::CheckObservation& result, const std::string& server,
                      const Context& context) const {
   const Duration began = context.now - result.age;
+  // An overruled failure may still open a vote. Otherwise, if its server's probes time out, the confirmation
+  // of each would overrule the next.
+  if (is_overruled(health_of(result.status), began) && (result.confirms || !votes_.empty())) return false;
   // A requested probe may take longer than a term, or than its server stays in contact.
   if (result.confirms) return (awaits_result_ || !votes_.empty()) && began >= known_since_;
   if (result.status == model::kCritical && context.roster.was_absent(server, began)) return false;
@@ -78,7 +86,8 @@ bool Judge::may_vote(const model::CheckObservation& result, const std::string& s
 }
 
 void Judge::add_vote(Vote vote) {
-  if (votes_.empty()) suspected_at_ = vote.began;
+  if (votes_.empty())
+    suspected_at_ = std::max(vote.began, accepted_at_[static_cast<std::size_t>(Health::kPassing)]);
   const auto earlier = std::ranges::find(votes_, vote.server, &Vote::server);
   if (earlier == votes_.end()) return votes_.push_back(std::move(vote));
   if (earlier->began <= vote.began) *earlier = std::move(vote);
@@ -89,7 +98,11 @@ std::optional<Verdict> Judge::count_votes(const std::string& key, const Context&
   if (votes_.empty()) return std::nullopt;
   const auto results = std::ranges::count(votes_, false, &Vote::abstains);
   if (results < 2 && request_probe(key, context)) return std::nullopt;
-  if (results == 0 || (votes_.size() < 2 && !context.decides_alone)) return std::nullopt;
+  if (votes_.size() < 2 && !context.decides_alone) return std::nullopt;
+  const auto counts = [&](const Vote& vote) {
+    return !vote.abstains && !is_overruled(health_of(vote.verdict.status), vote.began);
+  };
+  if (std::ranges::none_of(votes_, counts)) return std::nullopt;
   const auto rank = [](const Vote& vote) {  // an inherited vote has no output
     return std::tuple(vote.abstains, health_of(vote.verdict.status), vote.verdict.output.empty());
   };
@@ -100,7 +113,10 @@ std::optional<Verdict> Judge::count_votes(const std::string& key, const Context&
 bool Judge::request_probe(const std::string& key, const Context& context) const {
   std::set<std::string> answered;
   for (const Vote& vote : votes_) answered.insert(vote.server);
-  return context.roster.request_confirmation(key, context.record, answered);
+  // After a repeated failure, the server that was asked may be held up by an earlier probe.
+  const bool is_overdue =
+      !votes_.empty() && votes_.front().began > suspected_at_ && context.record.status != model::kCritical;
+  return context.roster.request_confirmation(key, context.record, answered, is_overdue ? 2 : 1);
 }
 
 std::optional<Verdict> Judge::accept(Verdict verdict, Duration first_began, Duration last_began,

@@ -17,7 +17,7 @@ struct Verdict {
 
 /// Turns the servers' results of one check into its status, for one term. Pure: it is told the time.
 ///
-/// - Results are ordered by the start of their probes. One that a later probe has overruled is ignored.
+/// - Results are ordered by the start of their probes. One that a later probe has overruled sets no status.
 /// - One server is enough for a success or an improvement. Other results need a second server.
 /// - An improvement that is old, or whose order is unknown, only causes another probe.
 class Judge {
@@ -60,6 +60,7 @@ class Judge {
                 const Context& context) const;
   void add_vote(Vote vote);
   std::optional<Verdict> count_votes(const std::string& key, const Context& context);
+  std::nullopt_t probe_again(const std::string& key, const Context& context);
   bool request_probe(const std::string& key, const Context& context) const;
   std::optional<Verdict> accept(Verdict verdict, Duration first_began, Duration last_began,
                                 const Context& context);

@@ -63,7 +63,7 @@ void Roster::note_false_alarm(const std::string& name, Duration now) {
 }
 
 bool Roster::request_confirmation(const std::string& key, const model::HealthCheck& check,
-                                  const std::set<std::string>& answered) {
+                                  const std::set<std::string>& answered, std::size_t count) {
   std::vector<std::string> others = plan_.servers;
   std::erase_if(others, [&](const std::string& name) { return answered.contains(name); });
   if (others.empty()) {  // those without a share
@@ -71,10 +71,14 @@ bool Roster::request_confirmation(const std::string& key, const model::HealthChe
       if (!answered.contains(name)) others.push_back(name);
     }
   }
-  const auto witness = servers_.find(std::string(server_for(check, others)));
-  if (witness == servers_.end()) return false;
-  witness->second.confirm.insert(key);
-  return true;
+  std::size_t asked = 0;
+  for (; asked < count; ++asked) {
+    const auto witness = servers_.find(std::string(server_for(check, others)));
+    if (witness == servers_.end()) break;
+    witness->second.confirm.insert(key);
+    std::erase(others, witness->first);
+  }
+  return asked > 0;
 }
 
 CheckPlan Roster::take_plan(const std::string& server) {

@@ -326,6 +326,10 @@ TEST_CASE("an election does not delay a success by an interval", "[node][agentle
 TEST_CASE("a new leader rejects a slow success of a server that was cut off", "[node][agentless]") {
   AgentlessFleet fleet({}, 5);
   fleet.enrol_many(R"("HTTP": "http://10.1.0.1/", "Interval": "5s", "Timeout": "1m")");
+  if (GENERATE(false, true)) {  // then the later failures write nothing to the log
+    fleet.target.status = 500;
+    fleet.world.run_for(7s);
+  }
   fleet.target.hangs = true;
   fleet.world.run_for(6s);
   fleet.target.hangs = false;
@@ -338,9 +342,12 @@ TEST_CASE("a new leader rejects a slow success of a server that was cut off", "[
   REQUIRE_THAT(*fleet.wait_for(fleet.send(fleet.leader, "POST", "operator/raft/transfer-leader")),
                StartsWith("200"));
   fleet.world.run_for(2s);
-  for (std::size_t i = 0; i < AgentlessFleet::kMany; ++i)
-    std::move(fleet.target.held.at(i)).send(http1::text_response(200, ""));
   fleet.isolate(fleet.follower, false);
+  fleet.world.run_for(GENERATE(0s, 3s, 8s));
+  for (std::size_t i = 0; i < AgentlessFleet::kMany; ++i) {
+    if (fleet.target.held_callers.at(i) == fleet.machine(fleet.follower).address())
+      std::move(fleet.target.held.at(i)).send(http1::text_response(200, ""));
+  }
   fleet.world.run_for(10s);
   CHECK(fleet.health() == before);
 }

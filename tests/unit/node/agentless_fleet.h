@@ -18,7 +18,10 @@ struct CheckTarget final : http1::Handler {
   }
   std::uint64_t body_limit(const http1::Request& /*head*/) override { return 0; }
   void handle(http1::Request& request, http1::Responder responder) override {
-    if (hangs) return held.push_back(std::move(responder));
+    if (hangs) {
+      held_callers.emplace_back(request.remote_address);
+      return held.push_back(std::move(responder));
+    }
     ++callers[std::string(request.remote_address)];
     secret = request.header("X-Secret");
     http1::Response response = http1::text_response(status, "request " + std::to_string(++requests));
@@ -33,6 +36,7 @@ struct CheckTarget final : http1::Handler {
   std::string secret;
   bool hangs = false;
   std::vector<http1::Responder> held;
+  std::vector<std::string> held_callers;
 };
 
 inline const std::string kHttpProbe = R"("HTTP": "http://10.1.0.1/", "Interval": "5s", "Timeout": "1s")";

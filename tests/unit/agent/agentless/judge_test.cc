@@ -126,6 +126,43 @@ TEST_CASE("older failures do not overrule a warning", "[agentless]") {
   CHECK(leaders.take("b", {.status = "critical", .age = 1s}) == "warning");
 }
 
+TEST_CASE("each timeout of a server without a route causes a confirmation", "[agentless]") {
+  Leaders leaders("passing");
+  for (const std::string status : {"passing", "passing", "passing", "critical"}) {
+    leaders.now += kInterval;
+    leaders.take("a", {.status = "critical", .age = kInterval + 100ms});
+    CHECK(leaders.take_requests().size() == 1);
+    CHECK(leaders.take("b", {.status = status, .confirms = true}) == status);
+  }
+}
+
+TEST_CASE("an overruled failure does not decide if the other servers abstain", "[agentless]") {
+  Leaders leaders("passing");
+  leaders.take("a", {.status = "passing"});
+  leaders.take("a", {.status = "critical", .age = 1s});
+  for (const std::string server : {"b", "c"})
+    CHECK(leaders.take(server, {.status = "refused", .confirms = true}) == "passing");
+}
+
+TEST_CASE("an older warning does not reset an inherited count of failures", "[agentless]") {
+  Leaders leaders("passing", 2);
+  REQUIRE(leaders.confirm("critical") == "passing");
+  leaders.send_plan();
+  leaders.now += kInterval;
+  leaders.elect();
+  leaders.take("c", {.status = "warning", .age = kInterval + 1s});
+  CHECK(leaders.confirm("critical") == "critical");
+}
+
+TEST_CASE("a repeated failure does not wait for one slow confirmation", "[agentless]") {
+  Leaders leaders("passing");
+  for (const std::size_t asked : {1U, 2U}) {
+    leaders.take("a", {.status = "critical"});
+    CHECK(leaders.take_requests().size() == asked);
+    leaders.now += kInterval;
+  }
+}
+
 /// Slow and overlapping probes, with frequent elections.
 class RandomProbes {
  public:
