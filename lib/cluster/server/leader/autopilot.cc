@@ -277,7 +277,9 @@ std::optional<model::SystemMetadataCommand> Autopilot::update_copy_level(const r
   const state::Snapshot state = state_.snapshot();
   const std::optional<unsigned> level = levels_.find(server.id);
   const std::optional<unsigned> recorded = state::copy_level(state, server.id);
-  const bool is_scanned = scanned_configuration_ == core().log().configuration_index();
+  // A scan of an incomplete copy would miss the features that it has dropped.
+  const bool is_scanned = !state::copy_level(state, core().options().id) &&
+                          scanned_configuration_ == core().log().configuration_index();
   const unsigned needed =
       std::max(state::level_to_join(state), is_scanned ? in_use_.level : model::kFeatureLevel);
   if (!server.votes() && level && *level < needed) {
@@ -288,7 +290,7 @@ std::optional<model::SystemMetadataCommand> Autopilot::update_copy_level(const r
   const bool is_rebuilt = server.id == core().options().id
                               ? log_.standing().state_rebuilt
                               : seen.log.state_rebuilt && seen.answered >= ended_round_;
-  if (!recorded || (*recorded < needed && !is_rebuilt)) return std::nullopt;
+  if (!recorded || (*recorded < needed && !(is_rebuilt && level > recorded))) return std::nullopt;
   return model::SystemMetadataCommand{state::copy_level_key(server.id), {}};
 }
 
