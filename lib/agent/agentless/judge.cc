@@ -36,6 +36,7 @@ std::optional<Verdict> Judge::take(const model::CheckObservation& result, const 
   const Health health = health_of(result.status);
   const bool is_current = result.waited <= kMaxWait && began >= known_since_ && !is_overruled(health, began);
   const bool improves = health < health_of(context.record.status);
+  if (result.confirms) requested_at_ = Duration::max();
 
   if (!improves && health != Health::kPassing) {
     // An outdated warning would win the vote as the better result.
@@ -72,11 +73,15 @@ bool Judge::is_overruled(Health health, Duration began) const {
   return false;
 }
 
+bool Judge::is_overruled(const Vote& vote) const {
+  return is_overruled(health_of(vote.verdict.status), vote.began);
+}
+
 bool Judge::may_vote(const model::CheckObservation& result, const std::string& server,
                      const Context& context) const {
   const Duration began = context.now - result.age;
-  // An overruled failure may still open a vote. Otherwise, if its server's probes time out, the confirmation
-  // of each would overrule the next.
+  // An overruled failure still opens a vote, in which it does not count. Otherwise, if its server's probes
+  // time out, the confirmation of each would suppress that of the next.
   if (is_overruled(health_of(result.status), began) && (result.confirms || !votes_.empty())) return false;
   // A requested probe may take longer than a term, or than its server stays in contact.
   if (result.confirms) return (awaits_result_ || !votes_.empty()) && began >= known_since_;
@@ -96,13 +101,13 @@ void Judge::add_vote(Vote vote) {
 /// The better result of two servers counts. If all others abstain, one result is enough.
 std::optional<Verdict> Judge::count_votes(const std::string& key, const Context& context) {
   if (votes_.empty()) return std::nullopt;
-  const auto results = std::ranges::count(votes_, false, &Vote::abstains);
+  const auto overruled = [this](const Vote& vote) { return is_overruled(vote); };
+  const auto results =
+      std::ranges::count_if(votes_, [&](const Vote& vote) { return !vote.abstains && !overruled(vote); });
   if (results < 2 && request_probe(key, context)) return std::nullopt;
-  if (votes_.size() < 2 && !context.decides_alone) return std::nullopt;
-  const auto counts = [&](const Vote& vote) {
-    return !vote.abstains && !is_overruled(health_of(vote.verdict.status), vote.began);
-  };
-  if (std::ranges::none_of(votes_, counts)) return std::nullopt;
+  // A server whose vote is overruled is asked last.
+  if (std::erase_if(votes_, overruled) > 0 && results < 2) return probe_again(key, context);
+  if (results == 0 || (votes_.size() < 2 && !context.decides_alone)) return std::nullopt;
   const auto rank = [](const Vote& vote) {  // an inherited vote has no output
     return std::tuple(vote.abstains, health_of(vote.verdict.status), vote.verdict.output.empty());
   };
@@ -110,13 +115,13 @@ std::optional<Verdict> Judge::count_votes(const std::string& key, const Context&
                 std::ranges::max_element(votes_, {}, &Vote::began)->began, context);
 }
 
-bool Judge::request_probe(const std::string& key, const Context& context) const {
+bool Judge::request_probe(const std::string& key, const Context& context) {
   std::set<std::string> answered;
   for (const Vote& vote : votes_) answered.insert(vote.server);
-  // After a repeated failure, the server that was asked may be held up by an earlier probe.
-  const bool is_overdue =
-      !votes_.empty() && votes_.front().began > suspected_at_ && context.record.status != model::kCritical;
-  return context.roster.request_confirmation(key, context.record, answered, is_overdue ? 2 : 1);
+  // A server runs one requested probe at a time, and may be held up by one from before this vote.
+  const bool is_held_up = !votes_.empty() && requested_at_ < suspected_at_;
+  requested_at_ = std::min(requested_at_, context.now);
+  return context.roster.request_confirmation(key, context.record, answered, is_held_up ? 2 : 1);
 }
 
 std::optional<Verdict> Judge::accept(Verdict verdict, Duration first_began, Duration last_began,
@@ -143,8 +148,9 @@ void Judge::save(PendingCheck& check, const model::HealthCheck& record, Duration
   check.known_for = now - std::max(known_since_, std::ranges::max(accepted_at_));
   tally_.save(check, now);
   // A refusal counts only while its server leads.
-  const auto vote =
-      std::ranges::find_if(votes_, [](const Vote& each) { return each.verdict.status != kRefusedStatus; });
+  const auto vote = std::ranges::find_if(votes_, [this](const Vote& each) {
+    return each.verdict.status != kRefusedStatus && !is_overruled(each);
+  });
   if (vote == votes_.end()) return;
   check.server = vote->server;
   check.status = vote->verdict.status;

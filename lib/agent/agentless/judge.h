@@ -56,12 +56,13 @@ class Judge {
   };
 
   bool is_overruled(health::Health health, Duration began) const;
+  bool is_overruled(const Vote& vote) const;
   bool may_vote(const model::CheckObservation& result, const std::string& server,
                 const Context& context) const;
   void add_vote(Vote vote);
   std::optional<Verdict> count_votes(const std::string& key, const Context& context);
   std::nullopt_t probe_again(const std::string& key, const Context& context);
-  bool request_probe(const std::string& key, const Context& context) const;
+  bool request_probe(const std::string& key, const Context& context);
   std::optional<Verdict> accept(Verdict verdict, Duration first_began, Duration last_began,
                                 const Context& context);
 
@@ -70,7 +71,8 @@ class Judge {
   /// By health::Health: the start of the latest accepted probe.
   std::array<Duration, 3> accepted_at_{Duration::min(), Duration::min(), Duration::min()};
   std::vector<Vote> votes_;
-  Duration suspected_at_{};  ///< the start of the probe that opened the vote
+  Duration suspected_at_{};                  ///< the start of the probe that opened the vote
+  Duration requested_at_ = Duration::max();  ///< of the first request since the last answer to one
   bool awaits_result_ = false;
 };
 

@@ -132,8 +132,11 @@ TEST_CASE("each timeout of a server without a route causes a confirmation", "[ag
     leaders.now += kInterval;
     leaders.take("a", {.status = "critical", .age = kInterval + 100ms});
     CHECK(leaders.take_requests().size() == 1);
-    CHECK(leaders.take("b", {.status = status, .confirms = true}) == status);
+    CHECK(leaders.take("b", {.status = status, .confirms = true}) == "passing");
   }
+  CHECK(leaders.take_requests() == std::vector<std::string>{"c"});
+  const std::string status = GENERATE("passing", "critical");
+  CHECK(leaders.take("c", {.status = status, .confirms = true}) == status);
 }
 
 TEST_CASE("an overruled failure does not decide if the other servers abstain", "[agentless]") {
@@ -142,6 +145,7 @@ TEST_CASE("an overruled failure does not decide if the other servers abstain", "
   leaders.take("a", {.status = "critical", .age = 1s});
   for (const std::string server : {"b", "c"})
     CHECK(leaders.take(server, {.status = "refused", .confirms = true}) == "passing");
+  CHECK(leaders.take("a", {.status = "critical", .confirms = true}) == "critical");
 }
 
 TEST_CASE("an older warning does not reset an inherited count of failures", "[agentless]") {
@@ -154,13 +158,15 @@ TEST_CASE("an older warning does not reset an inherited count of failures", "[ag
   CHECK(leaders.confirm("critical") == "critical");
 }
 
-TEST_CASE("a repeated failure does not wait for one slow confirmation", "[agentless]") {
+TEST_CASE("a third server is asked only if the second is held up by an earlier vote", "[agentless]") {
+  const std::string between = GENERATE("passing", "critical");
   Leaders leaders("passing");
-  for (const std::size_t asked : {1U, 2U}) {
-    leaders.take("a", {.status = "critical"});
-    CHECK(leaders.take_requests().size() == asked);
+  for (const std::string& status : std::vector<std::string>{"critical", between, "critical"}) {
+    leaders.take_requests();
     leaders.now += kInterval;
+    leaders.take("a", {.status = status});
   }
+  CHECK(leaders.take_requests().size() == (between == "passing" ? 2U : 1U));
 }
 
 /// Slow and overlapping probes, with frequent elections.
