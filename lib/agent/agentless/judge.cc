@@ -36,7 +36,7 @@ std::optional<Verdict> Judge::take(const model::CheckObservation& result, const 
   const Health health = health_of(result.status);
   const bool is_current = result.waited <= kMaxWait && began >= known_since_ && !is_overruled(health, began);
   const bool improves = health < health_of(context.record.status);
-  if (result.confirms) requested_at_ = Duration::max();
+  if (result.confirms) requested_at_.erase(server);
 
   if (!improves && health != Health::kPassing) {
     // An outdated warning would win the vote as the better result.
@@ -98,6 +98,11 @@ void Judge::add_vote(Vote vote) {
   if (earlier->began <= vote.began) *earlier = std::move(vote);
 }
 
+/// After votes have been removed.
+void Judge::reopen_vote() {
+  if (!votes_.empty()) suspected_at_ = std::ranges::min_element(votes_, {}, &Vote::began)->began;
+}
+
 /// The better result of two servers counts. If all others abstain, one result is enough.
 std::optional<Verdict> Judge::count_votes(const std::string& key, const Context& context) {
   if (votes_.empty()) return std::nullopt;
@@ -105,8 +110,10 @@ std::optional<Verdict> Judge::count_votes(const std::string& key, const Context&
   const auto results =
       std::ranges::count_if(votes_, [&](const Vote& vote) { return !vote.abstains && !overruled(vote); });
   if (results < 2 && request_probe(key, context)) return std::nullopt;
-  // A server whose vote is overruled is asked last.
-  if (std::erase_if(votes_, overruled) > 0 && results < 2) return probe_again(key, context);
+  if (std::erase_if(votes_, overruled) > 0) {
+    reopen_vote();
+    if (results < 2) return probe_again(key, context);  // now its server may be asked
+  }
   if (results == 0 || (votes_.size() < 2 && !context.decides_alone)) return std::nullopt;
   const auto rank = [](const Vote& vote) {  // an inherited vote has no output
     return std::tuple(vote.abstains, health_of(vote.verdict.status), vote.verdict.output.empty());
@@ -118,10 +125,15 @@ std::optional<Verdict> Judge::count_votes(const std::string& key, const Context&
 bool Judge::request_probe(const std::string& key, const Context& context) {
   std::set<std::string> answered;
   for (const Vote& vote : votes_) answered.insert(vote.server);
-  // A server runs one requested probe at a time, and may be held up by one from before this vote.
-  const bool is_held_up = !votes_.empty() && requested_at_ < suspected_at_;
-  requested_at_ = std::min(requested_at_, context.now);
-  return context.roster.request_confirmation(key, context.record, answered, is_held_up ? 2 : 1);
+  // A server runs one requested probe at a time, so avoid those that are busy with an earlier vote.
+  std::set<std::string> avoided = answered;
+  for (const auto& [server, time] : requested_at_) {
+    if (time < suspected_at_) avoided.insert(server);
+  }
+  std::string asked = context.roster.request_confirmation(key, context.record, avoided);
+  if (asked.empty()) asked = context.roster.request_confirmation(key, context.record, answered);
+  if (!asked.empty()) requested_at_.try_emplace(asked, context.now);
+  return !asked.empty();
 }
 
 std::optional<Verdict> Judge::accept(Verdict verdict, Duration first_began, Duration last_began,
@@ -131,7 +143,7 @@ std::optional<Verdict> Judge::accept(Verdict verdict, Duration first_began, Dura
   accepted_at = std::max(accepted_at, last_began);
   awaits_result_ = false;
   std::erase_if(votes_, [&](const Vote& vote) { return vote.began <= last_began; });
-  if (!votes_.empty()) suspected_at_ = std::ranges::min_element(votes_, {}, &Vote::began)->began;
+  reopen_vote();
   // Not before this term, or the rerun after an election would count too.
   const std::optional<Health> status = tally_.count(health, std::max(first_began, context.roster.began()));
   if (!status) return std::nullopt;

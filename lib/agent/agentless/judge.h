@@ -2,6 +2,7 @@
 
 #include <array>
 #include <chrono>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -60,6 +61,7 @@ class Judge {
   bool may_vote(const model::CheckObservation& result, const std::string& server,
                 const Context& context) const;
   void add_vote(Vote vote);
+  void reopen_vote();
   std::optional<Verdict> count_votes(const std::string& key, const Context& context);
   std::nullopt_t probe_again(const std::string& key, const Context& context);
   bool request_probe(const std::string& key, const Context& context);
@@ -71,8 +73,8 @@ class Judge {
   /// By health::Health: the start of the latest accepted probe.
   std::array<Duration, 3> accepted_at_{Duration::min(), Duration::min(), Duration::min()};
   std::vector<Vote> votes_;
-  Duration suspected_at_{};                  ///< the start of the probe that opened the vote
-  Duration requested_at_ = Duration::max();  ///< of the first request since the last answer to one
+  Duration suspected_at_{};                       ///< the start of the probe that opened the vote
+  std::map<std::string, Duration> requested_at_;  ///< by server, until it answers
   bool awaits_result_ = false;
 };
 

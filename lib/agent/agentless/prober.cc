@@ -190,9 +190,12 @@ void Prober::follow(CheckPlan plan) {
       if (!check.server.empty() && check.server != name_) plan.confirm.push_back(check.key);
     }
   }
+  // From the state, because the index lacks the checks that exceed this server's limits.
+  const state::Snapshot state = server_.store().snapshot();
   for (const std::string& key : std::exchange(plan.confirm, {})) {
     if (confirmer_.state(key)) continue;
-    std::optional<Check> check = index_.find(key);
+    const auto* const leaf = state.table<state::CheckTable>().find(key);
+    auto check = leaf != nullptr ? state::find_definition(state, *leaf->value()) : std::nullopt;
     if (!check) continue;
     run(confirmer_, key, std::move(check->spec), Duration(1));
     if (confirmer_.state(key)) confirming_[key] = check->defined;
@@ -201,7 +204,7 @@ void Prober::follow(CheckPlan plan) {
   const std::uint64_t previous = std::exchange(plan_, std::move(plan)).id;
   if (plan_.id == previous) return;
   ++generation_;
-  planned_at_ = server_.store().snapshot().last_index();
+  planned_at_ = state.last_index();
   index_.rescan();
 }
 

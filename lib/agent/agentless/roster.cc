@@ -62,8 +62,8 @@ void Roster::note_false_alarm(const std::string& name, Duration now) {
   suspended_until_ = now + kSuspension;
 }
 
-bool Roster::request_confirmation(const std::string& key, const model::HealthCheck& check,
-                                  const std::set<std::string>& answered, std::size_t count) {
+std::string Roster::request_confirmation(const std::string& key, const model::HealthCheck& check,
+                                         const std::set<std::string>& answered) {
   std::vector<std::string> others = plan_.servers;
   std::erase_if(others, [&](const std::string& name) { return answered.contains(name); });
   if (others.empty()) {  // those without a share
@@ -71,14 +71,10 @@ bool Roster::request_confirmation(const std::string& key, const model::HealthChe
       if (!answered.contains(name)) others.push_back(name);
     }
   }
-  std::size_t asked = 0;
-  for (; asked < count; ++asked) {
-    const auto witness = servers_.find(std::string(server_for(check, others)));
-    if (witness == servers_.end()) break;
-    witness->second.confirm.insert(key);
-    std::erase(others, witness->first);
-  }
-  return asked > 0;
+  const auto witness = servers_.find(std::string(server_for(check, others)));
+  if (witness == servers_.end()) return {};
+  witness->second.confirm.insert(key);
+  return witness->first;
 }
 
 CheckPlan Roster::take_plan(const std::string& server) {

@@ -49,9 +49,9 @@ class Roster {
   Duration began() const noexcept { return began_; }
   bool has_heard(const std::string& server) const { return heard_.contains(server); }
   std::size_t reporters() const noexcept { return servers_.size(); }
-  /// Asks up to `count` servers that have not `answered` to run the check. False if there is none.
-  bool request_confirmation(const std::string& key, const model::HealthCheck& check,
-                            const std::set<std::string>& answered, std::size_t count);
+  /// Asks a server that has not `answered` to run the check, and returns its name. Empty if there is none.
+  std::string request_confirmation(const std::string& key, const model::HealthCheck& check,
+                                   const std::set<std::string>& answered);
   const std::string& leader() const noexcept { return plan_.leader; }
   /// REQUIRES: `server` has just reported.
   CheckPlan take_plan(const std::string& server);

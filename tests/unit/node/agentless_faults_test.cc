@@ -118,6 +118,23 @@ TEST_CASE("a follower's refusal does not confirm a failure", "[node][agentless]"
   CHECK(fleet.becomes(std::string(AgentlessFleet::kMany, 'c'), 10s));
 }
 
+TEST_CASE("a server confirms failures of checks that exceed its own limit", "[node][agentless]") {
+  AgentlessFleet fleet;
+  REQUIRE(fleet.enrol("a", R"("TTL": "1h", "Status": "passing")") == "200 ");
+  REQUIRE(fleet.enrol_external(kHttpProbe) == "200 true");
+  REQUIRE(fleet.becomes("pp", 6s));
+  const std::string owner = fleet.read(0, "agent/checking-server?node=db&check=c");
+  const auto first = static_cast<std::size_t>(owner.at(owner.size() - 2) - '1');
+  const std::size_t limited = (first + GENERATE(1U, 2U)) % 3;
+  fleet.crash(limited);
+  fleet.world.run_for(10s);
+  fleet.config_of(limited).agentless.max_checks = 1;
+  fleet.restart(limited);
+  fleet.world.run_for(10s);
+  fleet.target.status = 500;
+  CHECK(fleet.becomes("pc", 7s));
+}
+
 TEST_CASE("short losses of contact do not keep a dead instance alive", "[node][agentless]") {
   AgentlessFleet fleet([](agent::Config& config) { config.raft_multiplier = 10; }, 2);
   REQUIRE(fleet.enrol("a", R"("TTL": "30s", "Status": "passing")") == "200 ");

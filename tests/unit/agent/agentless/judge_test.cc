@@ -158,15 +158,31 @@ TEST_CASE("an older warning does not reset an inherited count of failures", "[ag
   CHECK(leaders.confirm("critical") == "critical");
 }
 
-TEST_CASE("a third server is asked only if the second is held up by an earlier vote", "[agentless]") {
-  const std::string between = GENERATE("passing", "critical");
+TEST_CASE("a third server is asked only while the second is held up by an earlier vote", "[agentless]") {
   Leaders leaders("passing");
-  for (const std::string& status : std::vector<std::string>{"critical", between, "critical"}) {
-    leaders.take_requests();
+  const auto fail = [&] {
     leaders.now += kInterval;
-    leaders.take("a", {.status = status});
+    leaders.take("a", {.status = "critical"});
+    return leaders.take_requests().at(0);
+  };
+  const std::string busy = fail();
+  CHECK(fail() == busy);
+  leaders.take("a", {.status = "passing"});
+  for (int round = 0; round < 2; ++round) {
+    const std::string asked = fail();
+    REQUIRE(asked != busy);
+    leaders.take(asked, {.status = "passing", .confirms = true});
   }
-  CHECK(leaders.take_requests().size() == (between == "passing" ? 2U : 1U));
+}
+
+TEST_CASE("an overruled failure does not shorten a threshold", "[agentless]") {
+  Leaders leaders("passing", 2);
+  leaders.take("b", {.status = "passing", .age = kInterval});
+  leaders.take("a", {.status = "critical", .age = kInterval + 1s});
+  for (const std::string server : {"b", "c"}) leaders.take(server, {.status = "critical", .confirms = true});
+  CHECK(leaders.confirm("critical") == "passing");
+  leaders.now += kInterval;
+  CHECK(leaders.confirm("critical") == "critical");
 }
 
 /// Slow and overlapping probes, with frequent elections.
