@@ -2,7 +2,7 @@
 """Measures the tables of docs/reference/performance.md and sizing.md, writes them there, and draws the plot.
 Needs root and an otherwise idle machine.
 
-    bench/report.py [SECTION...]      default: all sections, which takes about 35 minutes after the build
+    bench/report.py [SECTION...]      default: all sections, which takes about 30 minutes after the build
 
 `consul` (1.16.4), `go`, `nginx`, `nsd`, `wrk`, `perf` and `gnuplot` must be on the PATH. A section stands between the comments
 <!-- NAME --> and <!-- end --> of its page. The exit status is 1 if a benchmark has failed; its section then stays as it was.
