@@ -68,9 +68,11 @@ void Coordinator::inherit(const std::vector<PendingCheck>& pending, Duration rec
 
 void Coordinator::on_check(const std::string& key, const Check* check) {
   if (check != nullptr && check->is_external && !check->is_permitted) check = nullptr;  // it keeps its status
+  Duration known_since = roster_.began();
   if (const auto known = tracked_.find(key);
       known != tracked_.end() && (check == nullptr || check->defined != known->second.defined ||
                                   !same_definition(*check->record, *known->second.record))) {
+    known_since = now();
     tracked_.erase(known);
     verdicts_.erase(key);
     expiry_.clear(key);
@@ -81,7 +83,7 @@ void Coordinator::on_check(const std::string& key, const Check* check) {
   const auto [entry, added] =
       tracked_.try_emplace(key, Tracked{.defined = check->defined, .written_at = now()});
   entry->second.record = check->record;
-  if (added) entry->second.judge = {check->spec, record, roster_.began()};
+  if (added) entry->second.judge = {check->spec, record, known_since};
 
   const bool can_expire = check->spec.ttl > Duration::zero() && record.status != model::kCritical;
   if (can_expire && !expiry_.contains(key)) expiry_.set(key, base::deadline_after(now(), check->spec.ttl));

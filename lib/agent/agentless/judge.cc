@@ -27,8 +27,8 @@ std::optional<Health> measured_health(const model::HealthCheck& record) {
 
 }  // namespace
 
-Judge::Judge(const model::CheckSpec& spec, const model::HealthCheck& record, Duration term_began)
-    : tally_(spec, measured_health(record)), known_since_(term_began) {}
+Judge::Judge(const model::CheckSpec& spec, const model::HealthCheck& record, Duration known_since)
+    : tally_(spec, measured_health(record)), known_since_(known_since) {}
 
 std::optional<Verdict> Judge::take(const model::CheckObservation& result, const std::string& server,
                                    const Context& context) {
@@ -95,10 +95,10 @@ void Judge::add_vote(Vote vote) {
     suspected_at_ = std::max(vote.began, accepted_at_[static_cast<std::size_t>(Health::kPassing)]);
   const auto earlier = std::ranges::find(votes_, vote.server, &Vote::server);
   if (earlier == votes_.end()) return votes_.push_back(std::move(vote));
-  if (earlier->began <= vote.began) *earlier = std::move(vote);
+  if (earlier->began <= vote.began && is_overruled(std::exchange(*earlier, std::move(vote)))) reopen_vote();
 }
 
-/// After votes have been removed.
+/// After votes have been removed or replaced.
 void Judge::reopen_vote() {
   if (!votes_.empty()) suspected_at_ = std::ranges::min_element(votes_, {}, &Vote::began)->began;
 }
@@ -130,10 +130,17 @@ bool Judge::request_probe(const std::string& key, const Context& context) {
   for (const auto& [server, time] : requested_at_) {
     if (time < suspected_at_) avoided.insert(server);
   }
-  std::string asked = context.roster.request_confirmation(key, context.record, avoided);
-  if (asked.empty()) asked = context.roster.request_confirmation(key, context.record, answered);
-  if (!asked.empty()) requested_at_.try_emplace(asked, context.now);
-  return !asked.empty();
+  const auto ask_other_than = [&](std::set<std::string>& servers) {
+    const std::string asked = context.roster.request_confirmation(key, context.record, servers);
+    if (asked.empty()) return false;
+    requested_at_.try_emplace(asked, context.now);
+    servers.insert(asked);
+    return true;
+  };
+  if (ask_other_than(avoided)) return true;
+  bool has_asked = false;
+  while (ask_other_than(answered)) has_asked = true;  // one whose answer was lost only seems busy
+  return has_asked;
 }
 
 std::optional<Verdict> Judge::accept(Verdict verdict, Duration first_began, Duration last_began,

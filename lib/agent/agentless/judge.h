@@ -35,7 +35,8 @@ class Judge {
   };
 
   Judge() = default;
-  Judge(const model::CheckSpec& spec, const model::HealthCheck& record, Duration term_began);
+  /// `known_since` is the start of the term, or the time at which the definition replaced another.
+  Judge(const model::CheckSpec& spec, const model::HealthCheck& record, Duration known_since);
 
   /// Nothing while the status stays as it is. REQUIRES: `server` is in the roster.
   std::optional<Verdict> take(const model::CheckObservation& result, const std::string& server,

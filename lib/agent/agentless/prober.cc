@@ -43,8 +43,7 @@ void Prober::on_check(const std::string& key, const Check* check) {
   const auto known = assigned_.find(key);
   const bool runs = check != nullptr && check->spec.runs();
   const bool is_own = runs && server_for(*check->record, plan_.servers) == name_;
-  if (runs && known != assigned_.end() && known->second.defined == check->defined &&
-      same_definition(*known->second.record, *check->record)) {
+  if (runs && known != assigned_.end() && known->second.matches(*check->record, check->defined)) {
     Assigned& assigned = known->second;
     assigned.record = check->record;
     assigned.moved = !is_own;
@@ -59,7 +58,7 @@ void Prober::on_check(const std::string& key, const Check* check) {
     if (assigned_.erase(key) > 0) checker_.remove(key);
     return;
   }
-  assigned_[key] = {check->record, check->defined, generation_};
+  assigned_[key] = {{check->record, check->defined}, generation_};
   // A check that has moved here may be overdue. Many are spread over a longer time.
   constexpr Duration kShortest = std::chrono::milliseconds(200), kPerCheck = std::chrono::microseconds(500);
   run(checker_, key, check->spec,
@@ -78,7 +77,7 @@ void Prober::on_result(const health::Report& result) {
   const Duration now = env_.clock().monotonic();
   const bool passes = result.seen.health == health::Health::kPassing;
   if (assigned.moved) {
-    observe(result, assigned.defined, false);
+    observe(result, assigned, false);
     assigned_.erase(result.check_id);
     return checker_.remove(result.check_id);
   }
@@ -89,7 +88,7 @@ void Prober::on_result(const health::Report& result) {
                      !std::ranges::binary_search(plan_.pending, result.check_id, {}, &PendingCheck::key);
   if (assigned.settled) return;
   assigned.reported_at = now;
-  observe(result, assigned.defined, false);
+  observe(result, assigned, false);
 }
 
 void Prober::on_confirmation(const health::Report& result) {
@@ -97,14 +96,15 @@ void Prober::on_confirmation(const health::Report& result) {
   confirmer_.remove(result.check_id);
 }
 
-void Prober::observe(const health::Report& result, Index defined, bool confirms) {
+void Prober::observe(const health::Report& result, const Definition& definition, bool confirms) {
   if (unsent_.empty() && !reporting_) report_in(kBatchDelay);
   const bool is_refused = result.seen.health == health::Health::kCritical && result.seen.code == 0 &&
                           result.seen.output.find(health::kDialRefusal) != std::string::npos;
-  enqueue({{result.check_id, defined,
+  enqueue({{result.check_id, definition.defined,
             std::string(is_refused ? kRefusedStatus : health::to_string(result.seen.health)),
             policy_.discard_output ? std::string() : std::move(result.seen.output), confirms, result.latency},
-           env_.clock().monotonic()});
+           env_.clock().monotonic(),
+           definition.record});
 }
 
 /// Of two results of a check, it keeps the one whose probe began later.
@@ -145,9 +145,14 @@ Call Prober::own_call() { return {.token = server_.access().server_token(), .tim
 void Prober::send_report() {
   model::CheckReport report{name_, plan_.id};
   Batch sent;
+  const state::Snapshot state = server_.store().snapshot();
   for (std::size_t bytes = 0;
        !unsent_.empty() && report.observations.size() < kMaxObservations && bytes < kMaxReportBytes;) {
-    const auto entry = sent.insert(unsent_.extract(unsent_.begin())).position;
+    auto next = unsent_.extract(unsent_.begin());
+    // The leader cannot tell the definitions of an external check apart.
+    const auto* const leaf = state.table<state::CheckTable>().find(next.key());
+    if (leaf == nullptr || !same_definition(*leaf->value(), *next.mapped().record)) continue;
+    const auto entry = sent.insert(std::move(next)).position;
     auto& added = report.observations.emplace_back(entry->second.observation);
     added.waited = env_.clock().monotonic() - entry->second.made_at;
     added.age += added.waited;
@@ -193,12 +198,12 @@ void Prober::follow(CheckPlan plan) {
   // From the state, because the index lacks the checks that exceed this server's limits.
   const state::Snapshot state = server_.store().snapshot();
   for (const std::string& key : std::exchange(plan.confirm, {})) {
-    if (confirmer_.state(key)) continue;
     const auto* const leaf = state.table<state::CheckTable>().find(key);
     auto check = leaf != nullptr ? state::find_definition(state, *leaf->value()) : std::nullopt;
-    if (!check) continue;
+    if (!check || !check->spec.runs()) continue;
+    if (confirmer_.state(key) && confirming_.at(key).matches(*leaf->value(), check->defined)) continue;
     run(confirmer_, key, std::move(check->spec), Duration(1));
-    if (confirmer_.state(key)) confirming_[key] = check->defined;
+    if (confirmer_.state(key)) confirming_[key] = {leaf->value(), check->defined};
   }
   followed_at_ = env_.clock().monotonic();
   const std::uint64_t previous = std::exchange(plan_, std::move(plan)).id;

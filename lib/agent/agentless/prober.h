@@ -38,9 +38,15 @@ class Prober {
   bool is_cut_off() const;
 
  private:
-  struct Assigned {
+  struct Definition {
+    bool matches(const model::HealthCheck& other, Index other_defined) const {
+      return defined == other_defined && same_definition(*record, other);
+    }
+
     model::CheckPtr record{};
     Index defined = 0;
+  };
+  struct Assigned : Definition {
     std::uint64_t generation = 0;  ///< of the plan under which it was last scheduled
     Duration reported_at{};
     bool passed = false;   ///< its latest run
@@ -50,13 +56,14 @@ class Prober {
   struct Unsent {
     model::CheckObservation observation;
     Duration made_at{};
+    model::CheckPtr record;
   };
   using Batch = std::map<std::string, Unsent>;
 
   void run(health::Checker& checker, const std::string& key, model::CheckSpec spec, Duration first_within);
   void on_result(const health::Report& result);
   void on_confirmation(const health::Report& result);
-  void observe(const health::Report& result, Index defined, bool confirms);
+  void observe(const health::Report& result, const Definition& definition, bool confirms);
   void enqueue(Unsent result);
   void report_in(Duration delay);
   void ensure_node();
@@ -75,7 +82,7 @@ class Prober {
   std::uint64_t generation_ = 0;
   Index planned_at_ = 0;  ///< the state's index when the plan arrived
   std::unordered_map<std::string, Assigned> assigned_;
-  std::map<std::string, Index> confirming_;
+  std::map<std::string, Definition> confirming_;
   Batch unsent_;
   bool reporting_ = false, creating_node_ = false;
   health::Checker checker_, confirmer_;

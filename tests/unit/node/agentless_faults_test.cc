@@ -135,6 +135,33 @@ TEST_CASE("a server confirms failures of checks that exceed its own limit", "[no
   CHECK(fleet.becomes("pc", 7s));
 }
 
+TEST_CASE("the confirmation of a replaced definition neither counts nor blocks", "[node][agentless]") {
+  AgentlessFleet fleet;
+  REQUIRE(fleet.enrol_external(R"("HTTP": "http://10.1.0.1/", "Interval": "5s", "Timeout": "1h")") ==
+          "200 true");
+  REQUIRE(fleet.becomes("p", 6s));
+  fleet.target.status = 500;
+  const int requests = fleet.target.requests;
+  REQUIRE(fleet.world.run_until([&] { return fleet.target.requests > requests; }, 6s));
+  fleet.target.hangs = true;
+  fleet.world.run_for(1s);
+  REQUIRE(fleet.target.held.size() == 1);
+  SECTION("it passes") {
+    REQUIRE(fleet.enrol_external(kHttpProbe) == "200 true");
+    fleet.world.run_for(300ms);
+    std::move(fleet.target.held.front()).send(http1::text_response(200, ""));
+    CHECK_FALSE(fleet.becomes("p", 5s));
+  }
+  SECTION("it hangs") {
+    fleet.target.hangs = false;
+    fleet.target.status = 200;
+    REQUIRE(fleet.enrol_external(kHttpProbe) == "200 true");
+    REQUIRE(fleet.becomes("p", 6s));
+    fleet.target.status = 500;
+    CHECK(fleet.becomes("c", 7s));
+  }
+}
+
 TEST_CASE("short losses of contact do not keep a dead instance alive", "[node][agentless]") {
   AgentlessFleet fleet([](agent::Config& config) { config.raft_multiplier = 10; }, 2);
   REQUIRE(fleet.enrol("a", R"("TTL": "30s", "Status": "passing")") == "200 ");

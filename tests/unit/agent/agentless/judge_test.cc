@@ -173,13 +173,20 @@ TEST_CASE("a third server is asked only while the second is held up by an earlie
     REQUIRE(asked != busy);
     leaders.take(asked, {.status = "passing", .confirms = true});
   }
+  fail();  // its answer is lost
+  leaders.take("a", {.status = "passing"});
+  leaders.now += kInterval;
+  leaders.take("a", {.status = "critical"});
+  CHECK(leaders.take_requests().size() == 2);
 }
 
 TEST_CASE("an overruled failure does not shorten a threshold", "[agentless]") {
   Leaders leaders("passing", 2);
   leaders.take("b", {.status = "passing", .age = kInterval});
   leaders.take("a", {.status = "critical", .age = kInterval + 1s});
-  for (const std::string server : {"b", "c"}) leaders.take(server, {.status = "critical", .confirms = true});
+  const std::string first = GENERATE("a", "b");
+  leaders.take(first, {.status = "critical", .confirms = first != "a"});
+  leaders.take("c", {.status = "critical", .confirms = true});
   CHECK(leaders.confirm("critical") == "passing");
   leaders.now += kInterval;
   CHECK(leaders.confirm("critical") == "critical");
