@@ -18,7 +18,8 @@ namespace {
   // These two services are part of glibc since 2.34. Any other in nsswitch.conf is a shared library.
   static_assert(__GLIBC_PREREQ(2, 34));
   __nss_configure_lookup("hosts", "files dns");
-  for (const char* database : {"passwd", "group", "services"}) __nss_configure_lookup(database, "files");
+  for (const char* database : {"passwd", "group", "initgroups", "services"})
+    __nss_configure_lookup(database, "files");
   // The host's openssl.cnf is written for its own OpenSSL, and may name providers or unknown settings.
   OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG, nullptr);
 }
