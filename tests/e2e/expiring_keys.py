@@ -23,6 +23,7 @@ from harness.cluster import SERVERS, call, healthy_leader, run, start_agent, sta
 
 CLIENT, OLD, MOCK = "127.0.0.1", "127.0.0.21", "127.0.0.22"
 OLD_PROGRAMS = [os.path.abspath(path) for path in sys.argv[1:]]
+NO_UPDATE_CHECK = "-hcl=disable_update_check = true"
 
 
 def cli(arguments, address=CLIENT, code=0, stdin=""):
@@ -99,7 +100,7 @@ def check_older_agents():
         mock.shutdown()
         assert not mock.written, mock.written
     for number, program in enumerate(OLD_PROGRAMS):
-        agent = start_agent(f"old{number}", OLD, "-server", "-bootstrap-expect=1", join=(), program=program)
+        agent = start_agent(f"old{number}", OLD, "-server", "-bootstrap-expect=1", NO_UPDATE_CHECK, join=(), program=program)
         wait_for("the older agent", lambda: call(OLD, "kv/probe", 1))
         check_refusal(OLD)
         assert is_absent("old/?keys", OLD)
@@ -111,7 +112,7 @@ def check_older_servers():
     """They would drop the expiry from their snapshots, and keep that state after an upgrade."""
     for number, program in enumerate(OLD_PROGRAMS):
         name, address = f"late{number}", f"127.0.0.{40 + number}"
-        agent = start_agent(name, address, "-server", program=program)
+        agent = start_agent(name, address, "-server", NO_UPDATE_CHECK, program=program)
         refusal = re.compile(rf"{address}:8300: it has feature level \d, but the cluster has used level 7")
         wait_for("the refusal", lambda r=refusal: any(r.search(log.read_text()) for log in pathlib.Path().glob("s?.log")))
         assert len(call(CLIENT, "operator/raft/configuration")["Servers"]) == len(SERVERS)
