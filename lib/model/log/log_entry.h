@@ -22,10 +22,10 @@ inline Status damaged(std::string_view what) {
   return {Code::kDataLoss, "damaged log entry: " + std::string(what)};
 }
 
-/// What requests have in common, for those who pass them on; what the log's own order decides; and the
-/// author, which author_of() reads.
-inline constexpr std::array<std::string_view, 6> kMeansNothing{"Datacenter",  "Token",     "CreateIndex",
-                                                               "ModifyIndex", "LockIndex", "Author"};
+/// What requests have in common, for those who pass them on; what the log's own order decides; the
+/// author, which author_of() reads; and a flag that only the registering Consul agent uses.
+inline constexpr std::array<std::string_view, 7> kMeansNothing{
+    "Datacenter", "Token", "CreateIndex", "ModifyIndex", "LockIndex", "Author", "LocallyRegisteredAsSidecar"};
 
 /// The bytes of an entry behind its type.
 struct LogEntry {
