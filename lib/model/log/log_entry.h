@@ -23,9 +23,16 @@ inline Status damaged(std::string_view what) {
 }
 
 /// What requests have in common, for those who pass them on; what the log's own order decides; the
-/// author, which author_of() reads; and a flag that only the registering Consul agent uses.
-inline constexpr std::array<std::string_view, 7> kMeansNothing{
-    "Datacenter", "Token", "CreateIndex", "ModifyIndex", "LockIndex", "Author", "LocallyRegisteredAsSidecar"};
+/// author, which author_of() reads; and what a Consul agent adds to a sidecar for its own use or from
+/// config entries.
+inline constexpr std::array<std::string_view, 8> kMeansNothing{"Datacenter",
+                                                               "Token",
+                                                               "CreateIndex",
+                                                               "ModifyIndex",
+                                                               "LockIndex",
+                                                               "Author",
+                                                               "LocallyRegisteredAsSidecar",
+                                                               "MutualTLSMode"};
 
 /// The bytes of an entry behind its type.
 struct LogEntry {
