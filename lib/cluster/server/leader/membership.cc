@@ -197,6 +197,8 @@ std::optional<model::Command> settle_member(const state::Snapshot& state, std::s
   const bool same_service = !server || (row.service && row.service->meta == command.service->meta);
   if (same_address && same_service && row.has_status(model::kPassing)) return std::nullopt;
   command.check = serf_check(name, true);
+  // The agent's own registration may come first in the log, with newer metadata and tagged addresses.
+  command.skip_node_update = !row.node || (same_address && row.node->id == command.id);
   if (row.node) {
     command.tagged_addresses = row.node->tagged_addresses;
     command.node_meta = row.node->meta;
@@ -319,11 +321,12 @@ void Membership::look() {
   for (auto& [name, command] : commands) {
     const auto* const entry = std::get_if<model::RegisterCommand>(&command);
     const auto member = members.find(name);
-    const bool releases_name = entry != nullptr && entry->skip_node_update && member != members.end() &&
+    // The node may still have another ID or address afterwards.
+    const bool needs_recheck = entry != nullptr && entry->skip_node_update && member != members.end() &&
                                member->second.status == Member::Status::kAlive;
     propose_(std::move(command))
-        .then([this, end_one, releases_name, name = name](const Result<model::Outcome>& outcome) {
-          if (outcome.ok() && releases_name) due_.insert(name);
+        .then([this, end_one, needs_recheck, name = name](const Result<model::Outcome>& outcome) {
+          if (outcome.ok() && needs_recheck) due_.insert(name);
           if (outcome.ok()) {
             failed_updates_.erase(name);
           } else {

@@ -113,6 +113,25 @@ struct Catalog {
   }
 };
 
+TEST_CASE("a member's registration keeps what its agent has written meanwhile", "[server][members]") {
+  Catalog catalog;
+  if (GENERATE(false, true)) {  // it returns after a failure
+    REQUIRE(catalog.settle(&catalog.member) == "passing");
+    catalog.member.status = Member::Status::kFailed;
+    REQUIRE(catalog.settle(&catalog.member) == "critical");
+    catalog.member.status = Member::Status::kAlive;
+  }
+  const auto by_leader = settle_member(catalog.machine.store().snapshot(), "n", &catalog.member, "dc1");
+  REQUIRE(by_leader);
+  auto by_agent = std::get<model::RegisterCommand>(*by_leader);
+  by_agent.skip_node_update = false;
+  by_agent.node_meta = {{"rack", "7"}};
+  REQUIRE(catalog.machine.apply(++catalog.index, model::encode(by_agent)).ok());
+  REQUIRE(catalog.machine.apply(++catalog.index, model::encode(*by_leader)).ok());
+  const state::Snapshot state = catalog.machine.store().snapshot();
+  CHECK(state.table<state::NodeTable>().find("n")->value()->meta.find("rack") != nullptr);
+}
+
 TEST_CASE("the catalog follows what gossip says", "[server][members]") {
   Catalog catalog;
   CHECK(catalog.settle(nullptr) == "nothing");
