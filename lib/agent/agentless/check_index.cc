@@ -8,34 +8,21 @@ CheckIndex::CheckIndex(env::Env& env, const state::Store& store, const Policy& p
     : store_(store), policy_(policy), changed_(std::move(changed)), timer_(env.make_timer()) {}
 
 void CheckIndex::refresh(const std::string& key) {
-  const state::Snapshot state = store_.snapshot();
-  const auto* leaf = state.table<state::CheckTable>().find(key);
-  auto definition = leaf != nullptr ? state::find_definition(state, *leaf->value()) : std::nullopt;
-  const Load before = load_of(key);
+  std::optional<Check> check = find(key);
   invalid_.erase(key);
   refused_.erase(key);
-  over_limit_.erase(key);
+  total_ = total_ - load_of(key);
+  if (!check) {
+    if (loads_.erase(key) > 0) changed_(key, nullptr);
+    return;
+  }
   // A check may predate the settings, or come from a transaction.
-  Status refusal = definition ? policy_.permit(definition->spec) : Status();
-  if (definition && definition->is_external) {
-    if (Status room = policy_.permit(total_, Load::of(definition->spec) - before); !room.ok()) {
-      refusal = std::move(room);
-      over_limit_.insert(key);
-      definition.reset();
-    }
+  if (const Status refusal = policy_.permit(check->spec); !refusal.ok()) {
+    check->is_permitted = false;
+    refused_.emplace(key, Status(refusal.code(), "node " + check->record->node + ": " + refusal.message()));
   }
-  if (!refusal.ok())
-    refused_.emplace(key, Status(refusal.code(), "node " + leaf->value()->node + ": " + refusal.message()));
-  total_ = total_ - before;
-  if (!definition) {
-    if (loads_.erase(key) == 0) return;
-    if (!over_limit_.empty()) invalidate(over_limit_.extract(over_limit_.begin()).value());
-    return changed_(key, nullptr);
-  }
-  total_ = total_ + (loads_[key] = Load::of(definition->spec));
-  const Check check{leaf->value(), std::move(definition->spec), definition->defined, definition->is_external,
-                    refusal.ok()};
-  changed_(key, &check);
+  total_ = total_ + (loads_[key] = Load::of(check->spec));
+  changed_(key, &*check);
 }
 
 void CheckIndex::invalidate(const std::string& key) {
@@ -50,7 +37,7 @@ void CheckIndex::rescan() {
 
 std::optional<Check> CheckIndex::find(const std::string& key) const {
   const state::Snapshot state = store_.snapshot();
-  const auto* leaf = loads_.contains(key) ? state.table<state::CheckTable>().find(key) : nullptr;
+  const auto* leaf = state.table<state::CheckTable>().find(key);
   auto definition = leaf != nullptr ? state::find_definition(state, *leaf->value()) : std::nullopt;
   if (!definition) return std::nullopt;
   return Check{leaf->value(), std::move(definition->spec), definition->defined, definition->is_external};
@@ -62,7 +49,10 @@ Load CheckIndex::load_of(const std::string& key) const {
 }
 
 Status CheckIndex::health() const {
-  if (refused_.empty()) return {};
+  if (refused_.empty()) {
+    const Status limit = policy_.permit({}, total_);
+    return limit.ok() ? limit : Status(limit.code(), "new checks are refused, because " + limit.message());
+  }
   return {Code::kFailedPrecondition,
           "checks that this server cannot run: " + std::to_string(refused_.size()) + ", such as on " +
               refused_.begin()->second.message()};
@@ -87,12 +77,8 @@ void CheckIndex::scan_slice() {
     keys.emplace(leaf.key());
     return keys.size() <= kSlice;
   });
-  const auto add_keys = [&](const auto& map) {
-    auto at = map.lower_bound(*scan_from_);
-    for (std::size_t count = 0; count <= kSlice && at != map.end(); ++count, ++at) keys.insert(at->first);
-  };
-  add_keys(loads_);
-  add_keys(refused_);
+  auto at = loads_.lower_bound(*scan_from_);
+  for (std::size_t count = 0; count <= kSlice && at != loads_.end(); ++count, ++at) keys.insert(at->first);
   auto next = keys.begin();
   for (std::size_t count = 0; count < kSlice && next != keys.end(); ++count) refresh(*next++);
   scan_from_ = next != keys.end() ? std::optional(*next) : std::nullopt;

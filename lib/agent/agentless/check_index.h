@@ -29,11 +29,21 @@ inline bool same_definition(const model::HealthCheck& a, const model::HealthChec
   return a.definition == b.definition || (a.definition && b.definition && *a.definition == *b.definition);
 }
 
+/// Identifies what a probe or a result belongs to.
+struct Definition {
+  bool matches(const Check& check) const {
+    return defined == check.defined && same_definition(*record, *check.record);
+  }
+
+  model::CheckPtr record{};
+  Index defined = 0;
+};
+
 /// Follows the state's checks that servers run, by their keys in state::CheckTable. It keeps only their
 /// cost, and works through changes a slice per turn of the loop. Threads: the loop's.
 class CheckIndex {
  public:
-  /// `check` is null if it is gone or over the limits. Also called for unchanged checks.
+  /// `check` is null if it is gone. Also called for unchanged checks.
   using Changed = std::function<void(const std::string& key, const Check* check)>;
 
   /// The references outlive it.
@@ -46,11 +56,11 @@ class CheckIndex {
   /// The same for all checks.
   void rescan();
 
-  /// Nothing if it is absent, over the limits or not yet indexed.
+  /// From the state, even if it is not yet indexed.
   std::optional<Check> find(const std::string& key) const;
   Load load() const noexcept { return total_; }
   Load load_of(const std::string& key) const;
-  /// Why this server cannot run some checks.
+  /// Why this server cannot run some checks, or which limit they exceed.
   Status health() const;
 
  private:
@@ -66,7 +76,6 @@ class CheckIndex {
   const std::unique_ptr<env::Timer> timer_;
   std::map<std::string, Load> loads_;
   std::map<std::string, Status> refused_;
-  std::set<std::string> over_limit_;  ///< a part of those
   Load total_;
   std::set<std::string> invalid_;
   std::optional<std::string> scan_from_;

@@ -55,7 +55,9 @@ Async<model::Outcome> ClusterChecks::carry_out(model::AgentlessChange change, co
   return coordinator_->carry_out(std::move(change), call);
 }
 
-Status ClusterChecks::admit(model::Command& command) { return coordinator_->admit(command); }
+Result<server::ServerChecks::Reservation> ClusterChecks::admit(model::Command& command) {
+  return coordinator_->admit(command);
+}
 
 Status check_no_instances(const server::Server& server) {
   if (!state::has_agentless_services(server.store().snapshot())) return {};

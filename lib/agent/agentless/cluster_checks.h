@@ -40,7 +40,7 @@ class ClusterChecks final : private server::ServerChecks {
   void on_restore() override;
   void lead(bool leads) override;
   Async<model::Outcome> carry_out(model::AgentlessChange change, const Call& call) override;
-  Status admit(model::Command& command) override;
+  Result<Reservation> admit(model::Command& command) override;
 
   env::Env& env_;
   server::Server& server_;

@@ -67,11 +67,11 @@ void Coordinator::inherit(const std::vector<PendingCheck>& pending, Duration rec
 }
 
 void Coordinator::on_check(const std::string& key, const Check* check) {
-  if (check != nullptr && check->is_external && !check->is_permitted) check = nullptr;  // it keeps its status
+  // Without networks the servers probe nothing, and external checks are left to whoever writes them.
+  if (check != nullptr && check->is_external && policy_.allowed_networks.empty()) check = nullptr;
   Duration known_since = roster_.began();
   if (const auto known = tracked_.find(key);
-      known != tracked_.end() && (check == nullptr || check->defined != known->second.defined ||
-                                  !same_definition(*check->record, *known->second.record))) {
+      known != tracked_.end() && (check == nullptr || !known->second.matches(*check))) {
     known_since = now();
     tracked_.erase(known);
     verdicts_.erase(key);
@@ -80,8 +80,7 @@ void Coordinator::on_check(const std::string& key, const Check* check) {
   }
   if (check == nullptr) return;
   const model::HealthCheck& record = *check->record;
-  const auto [entry, added] =
-      tracked_.try_emplace(key, Tracked{.defined = check->defined, .written_at = now()});
+  const auto [entry, added] = tracked_.try_emplace(key, Tracked{{check->record, check->defined}, {}, now()});
   entry->second.record = check->record;
   if (added) entry->second.judge = {check->spec, record, known_since};
 
@@ -111,15 +110,10 @@ Async<model::Outcome> Coordinator::carry_out(AgentlessChange change, const Call&
   return append(std::move(change), call, [] {});
 }
 
-Status Coordinator::admit(model::Command& command) const {
-  if (auto* txn = std::get_if<model::TxnCommand>(&command))
-    keep_external_mark(server_.store().snapshot(), *txn);
-  auto* const registration = std::get_if<model::RegisterCommand>(&command);
-  if (registration == nullptr) return {};
-  const state::Snapshot state = server_.store().snapshot();
-  keep_external_mark(state, *registration);
-  const Result<Load> added = admit_external_probes(state, index_, policy_, *registration);
-  return added.ok() ? policy_.permit(index_.load() + reserved_, *added) : added.status();
+Result<Quota::Reservation> Coordinator::admit(model::Command& command) {
+  Result<NodeWrites> writes = complete_external_writes(server_.store().snapshot(), policy_, command);
+  if (!writes.ok()) return writes.status();
+  return quota_.reserve(*std::move(writes));
 }
 
 Async<model::Outcome> Coordinator::register_checks(AgentlessChange change, const Call& call) {
@@ -134,10 +128,8 @@ Async<model::Outcome> Coordinator::register_checks(AgentlessChange change, const
     if (Status status = policy_.permit(check.spec); !status.ok()) return status;
     loads[key_of(check.spec.id)] = Load::of(check.spec);
   }
-  Load added;
-  for (const auto& [key, load] : loads) added = added + load - index_.load_of(key);
-  added = {std::max<std::int64_t>(added.checks, 0), std::max<std::int64_t>(added.rate, 0)};
-  if (Status status = policy_.permit(index_.load() + reserved_, added); !status.ok()) return status;
+  auto reservation = quota_.reserve({{std::string(model::kAgentlessNode), {.checks = loads}}});
+  if (!reservation.ok()) return reservation.status();
 
   // Registering again restarts the deadlines, before the commit, so that no removal follows it in the log.
   // A host that is refused the ID must not keep its holder alive.
@@ -152,11 +144,7 @@ Async<model::Outcome> Coordinator::register_checks(AgentlessChange change, const
     reaping_.clear(key);
     index_.invalidate(key);
   }
-  reserved_ = reserved_ + added;
-  return append(std::move(change), call, [this, added, loads = std::move(loads)] {
-    reserved_ = reserved_ - added;
-    for (const auto& entry : loads) index_.refresh(entry.first);
-  });
+  return append(std::move(change), call, [held = *std::move(reservation)]() mutable { held.reset(); });
 }
 
 Async<model::Outcome> Coordinator::heartbeat(AgentlessChange change, const Call& call) {
@@ -242,9 +230,7 @@ void Coordinator::judge(const model::CheckObservation& observation, const std::s
 
 std::optional<Check> Coordinator::find_tracked(const std::string& key) const {
   std::optional<Check> check = index_.find(key);
-  const Tracked& tracked = tracked_.at(key);
-  if (check && (check->defined != tracked.defined || !same_definition(*check->record, *tracked.record)))
-    check.reset();
+  if (check && !tracked_.at(key).matches(*check)) check.reset();
   return check;
 }
 

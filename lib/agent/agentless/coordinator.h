@@ -13,6 +13,7 @@
 #include "lib/agent/agentless/check_index.h"
 #include "lib/agent/agentless/contact.h"
 #include "lib/agent/agentless/judge.h"
+#include "lib/agent/agentless/quota.h"
 #include "lib/agent/agentless/roster.h"
 #include "lib/agent/health/deadlines.h"
 #include "lib/cluster/server/server.h"
@@ -46,13 +47,11 @@ class Coordinator {
   /// \name See server::ServerChecks
   /// @{
   Async<model::Outcome> carry_out(model::AgentlessChange change, const Call& call);
-  Status admit(model::Command& command) const;
+  Result<Quota::Reservation> admit(model::Command& command);
   /// @}
 
  private:
-  struct Tracked {
-    model::CheckPtr record{};
-    Index defined = 0;
+  struct Tracked : Definition {
     Judge judge{};
     Duration written_at{};
     bool extended = false;  ///< its TTL has had its grace since the last heartbeat
@@ -95,7 +94,7 @@ class Coordinator {
   std::map<std::string, Verdict> verdicts_;     ///< not yet proposed
   std::map<std::string, std::size_t> writing_;  ///< the proposals in flight for each check
   std::size_t own_writes_ = 0;                  ///< those of them that no caller waits for
-  Load reserved_;                               ///< by registrations in flight
+  Quota quota_{server_.store(), index_, policy_};
   const std::unique_ptr<env::Timer> timer_;
   env::BackgroundTask task_{env_, "agentless", "writing a check's result"};
   env::BackgroundTask contact_task_{env_, "agentless"};

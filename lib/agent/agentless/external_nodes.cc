@@ -18,13 +18,10 @@ void mark_unless_set(model::Labels& meta) {
   if (meta.find(model::kExternalNodeKey) == nullptr) meta.set(model::kExternalNodeKey, "true");
 }
 
-}  // namespace
+bool stores_record(model::Verb verb) { return verb == model::Verb::kSet || verb == model::Verb::kCas; }
 
-void keep_external_mark(const state::Snapshot& state, model::RegisterCommand& command) {
-  if (command.peer.empty() && has_lasting_mark(state, command.node)) mark_unless_set(command.node_meta);
-}
-
-void keep_external_mark(const state::Snapshot& state, model::TxnCommand& command) {
+/// Returns whether each node that the command writes is marked afterwards.
+std::map<std::string, bool> keep_external_marks(const state::Snapshot& state, model::TxnCommand& command) {
   std::map<std::string, bool> marks;  // after the operations so far
   for (auto& each : command.operations) {
     auto* operation = std::get_if<model::NodeOperation>(&each);
@@ -34,30 +31,60 @@ void keep_external_mark(const state::Snapshot& state, model::TxnCommand& command
     if (verb == model::Verb::kGet) continue;
     bool& is_marked = marks.try_emplace(name, has_lasting_mark(state, name)).first->second;
     if (is_marked) mark_unless_set(operation->node.meta);
-    is_marked = (verb == model::Verb::kSet || verb == model::Verb::kCas) &&
-                model::marks_external(operation->node.meta);
+    is_marked = stores_record(verb) && model::marks_external(operation->node.meta);
   }
+  return marks;
 }
 
-Result<Load> admit_external_probes(const state::Snapshot& state, const CheckIndex& index,
-                                   const Policy& policy, model::RegisterCommand& command) {
+std::optional<model::CheckSpec> add_probe(NodeWrites& writes, const model::HealthCheck& check) {
+  std::optional<model::CheckSpec> spec = state::external_probe(check);
+  if (spec)
+    writes[state::lower(check.node)].checks[state::table_key({check.node, check.check_id})] = Load::of(*spec);
+  return spec;
+}
+
+NodeWrites complete_transaction(const state::Snapshot& state, model::TxnCommand& command) {
+  NodeWrites writes;
+  for (const auto& [node, is_marked] : keep_external_marks(state, command)) {
+    if (is_marked) writes[node].marks_external = true;
+  }
+  for (const auto& each : command.operations) {
+    const auto* const operation = std::get_if<model::CheckOperation>(&each);
+    if (operation != nullptr && stores_record(model::parse_verb(operation->verb)))
+      add_probe(writes, operation->check);
+  }
+  return writes;
+}
+
+Result<NodeWrites> complete_registration(const state::Snapshot& state, const Policy& policy,
+                                         model::RegisterCommand& command) {
+  if (has_lasting_mark(state, command.node)) mark_unless_set(command.node_meta);
   const auto* node = state.table<state::NodeTable>().find(state::lower(command.node));
   const bool keeps_node = node != nullptr && command.skip_node_update;
-  Load added;
-  if (!command.peer.empty() || !model::marks_external(keeps_node ? node->value()->meta : command.node_meta))
-    return added;
+  const bool is_marked = model::marks_external(keeps_node ? node->value()->meta : command.node_meta);
+  NodeWrites writes;
+  if (is_marked) writes[state::lower(command.node)].marks_external = true;
   for (model::HealthCheck& check : command.checks) {
-    const std::optional<model::CheckSpec> spec = state::external_probe(check);
-    if (!spec) continue;
+    const std::optional<model::CheckSpec> spec = add_probe(writes, check);
+    if (!spec || !is_marked) continue;
     if (Status status = policy.permit(*spec); !status.ok()) return status;
-    const std::string key = state::table_key({command.node, check.check_id});
-    added = added + Load::of(*spec) - index.load_of(key);
-    const auto* stored = state.table<state::CheckTable>().find(key);
+    const auto* stored =
+        state.table<state::CheckTable>().find(state::table_key({command.node, check.check_id}));
     if (stored == nullptr || !same_definition(*stored->value(), check)) continue;
     check.status = stored->value()->status;
     check.output = stored->value()->output;
   }
-  return added;
+  return writes;
+}
+
+}  // namespace
+
+Result<NodeWrites> complete_external_writes(const state::Snapshot& state, const Policy& policy,
+                                            model::Command& command) {
+  if (auto* txn = std::get_if<model::TxnCommand>(&command)) return complete_transaction(state, *txn);
+  auto* const registration = std::get_if<model::RegisterCommand>(&command);
+  if (registration == nullptr || !registration->peer.empty()) return NodeWrites();
+  return complete_registration(state, policy, *registration);
 }
 
 }  // namespace discovery::agentless

@@ -80,6 +80,8 @@ bool Judge::is_overruled(const Vote& vote) const {
 bool Judge::may_vote(const model::CheckObservation& result, const std::string& server,
                      const Context& context) const {
   const Duration began = context.now - result.age;
+  const bool is_replacement = known_since_ > context.roster.began();
+  if (is_replacement && began < known_since_) return false;
   // An overruled failure still opens a vote, in which it does not count. Otherwise, if its server's probes
   // time out, the confirmation of each would suppress that of the next.
   if (is_overruled(health_of(result.status), began) && (result.confirms || !votes_.empty())) return false;

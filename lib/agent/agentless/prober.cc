@@ -43,7 +43,7 @@ void Prober::on_check(const std::string& key, const Check* check) {
   const auto known = assigned_.find(key);
   const bool runs = check != nullptr && check->spec.runs();
   const bool is_own = runs && server_for(*check->record, plan_.servers) == name_;
-  if (runs && known != assigned_.end() && known->second.matches(*check->record, check->defined)) {
+  if (runs && known != assigned_.end() && known->second.matches(*check)) {
     Assigned& assigned = known->second;
     assigned.record = check->record;
     assigned.moved = !is_own;
@@ -195,21 +195,19 @@ void Prober::follow(CheckPlan plan) {
       if (!check.server.empty() && check.server != name_) plan.confirm.push_back(check.key);
     }
   }
-  // From the state, because the index lacks the checks that exceed this server's limits.
-  const state::Snapshot state = server_.store().snapshot();
   for (const std::string& key : std::exchange(plan.confirm, {})) {
-    const auto* const leaf = state.table<state::CheckTable>().find(key);
-    auto check = leaf != nullptr ? state::find_definition(state, *leaf->value()) : std::nullopt;
+    std::optional<Check> check = index_.find(key);
     if (!check || !check->spec.runs()) continue;
-    if (confirmer_.state(key) && confirming_.at(key).matches(*leaf->value(), check->defined)) continue;
+    if (confirmer_.state(key) && confirming_.at(key).matches(*check)) continue;
     run(confirmer_, key, std::move(check->spec), Duration(1));
-    if (confirmer_.state(key)) confirming_[key] = {leaf->value(), check->defined};
+    confirming_.erase(key);
+    if (confirmer_.state(key)) confirming_[key] = {check->record, check->defined};
   }
   followed_at_ = env_.clock().monotonic();
   const std::uint64_t previous = std::exchange(plan_, std::move(plan)).id;
   if (plan_.id == previous) return;
   ++generation_;
-  planned_at_ = state.last_index();
+  planned_at_ = server_.store().snapshot().last_index();
   index_.rescan();
 }
 

@@ -38,14 +38,6 @@ class Prober {
   bool is_cut_off() const;
 
  private:
-  struct Definition {
-    bool matches(const model::HealthCheck& other, Index other_defined) const {
-      return defined == other_defined && same_definition(*record, other);
-    }
-
-    model::CheckPtr record{};
-    Index defined = 0;
-  };
   struct Assigned : Definition {
     std::uint64_t generation = 0;  ///< of the plan under which it was last scheduled
     Duration reported_at{};

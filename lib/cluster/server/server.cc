@@ -70,6 +70,17 @@ model::RegisterCommand own_entry(const ServerOptions& options) {
   return self;
 }
 
+Async<model::Outcome> hold_during(Async<model::Outcome> write, ServerChecks::Reservation held) {
+  return Async<model::Outcome>::pending(
+      [write = std::move(write), held = std::move(held)](auto done) mutable {
+        std::move(write).then(
+            [held = std::move(held), done = std::move(done)](Result<model::Outcome> outcome) mutable {
+              held.reset();
+              done(std::move(outcome));
+            });
+      });
+}
+
 /// A server that leads is well, and the first time that it does nobody else notes since when.
 void note_own_health(const ServerOptions& options, Chronicle& chronicle, Chronicle::Time now) {
   const model::RegisterCommand self = own_entry(options);
@@ -343,8 +354,13 @@ Async<model::Outcome> Server::apply_here(model::Command&& command, const Call& c
   Decision early = decide(command);
   if (!early.ok()) return early.status();
   if (*early) return **std::move(early);
-  if (model::may_acquire_lock(command)) return acquire(std::move(command), call, author, flushed);
-  return append_as(author, command, call);
+  auto reservation = checks_ != nullptr ? checks_->admit(command) : ServerChecks::Reservation();
+  if (!reservation.ok()) return reservation.status();
+  Async<model::Outcome> write = model::may_acquire_lock(command)
+                                    ? acquire(std::move(command), call, author, flushed)
+                                    : append_as(author, command, call);
+  if (*reservation) return hold_during(std::move(write), *std::move(reservation));
+  return write;
 }
 
 Async<model::Outcome> Server::propose(const model::Command& command, const Call& call) {
@@ -390,7 +406,7 @@ Status Server::prepare(model::Command& command) {
       return status;
   }
   auto* session = std::get_if<model::SessionCommand>(&command);
-  if (session == nullptr) return checks_ != nullptr ? checks_->admit(command) : Status();
+  if (session == nullptr) return {};
   if (Status status = model::validate(*session, options_.session_ttl_min); !status.ok()) return status;
   if (session->verb == model::SessionVerb::kCreate) session->session.id = new_session_id();
   return {};

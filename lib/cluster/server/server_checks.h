@@ -1,5 +1,7 @@
 #pragma once
 
+#include <memory>
+
 #include <discovery/async.h>
 #include <discovery/status.h>
 
@@ -12,6 +14,9 @@ namespace discovery::server {
 /// Threads: the loop's.
 class ServerChecks {
  public:
+  /// Counts a write toward the limits until it is destroyed. Null if the write concerns no probe.
+  using Reservation = std::shared_ptr<void>;
+
   /// \name Notifications, which must not propose
   /// @{
   virtual void on_commit(const state::Aftermath& aftermath) = 0;
@@ -22,8 +27,8 @@ class ServerChecks {
   /// \name At the leader, for a valid and authorized request
   /// @{
   virtual Async<model::Outcome> carry_out(model::AgentlessChange change, const Call& call) = 0;
-  /// Completes a write to an external node, and refuses a registration of probes that servers would not run.
-  virtual Status admit(model::Command& command) = 0;
+  /// Completes a write to an external node, or refuses its probes.
+  virtual Result<Reservation> admit(model::Command& command) = 0;
   /// @}
 
  protected:

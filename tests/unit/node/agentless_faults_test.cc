@@ -78,10 +78,11 @@ TEST_CASE("wrong allowed networks delete no instance", "[node][agentless]") {
   REQUIRE(fleet.enrol_external(probe) == "200 true");
   REQUIRE(fleet.becomes("pp", 6s));
   fleet.crash(0);
-  fleet.config_of(0).agentless.allowed_networks.clear();
+  const bool probes = GENERATE(false, true);
+  fleet.config_of(0).agentless.allowed_networks.assign(probes ? 1 : 0, "10.9.0.0/16");
   fleet.restart(0);
   fleet.world.run_for(2min);
-  CHECK(fleet.health() == "cp");
+  CHECK(fleet.health() == (probes ? "cc" : "cp"));
   CHECK_THAT(env::TaskRegister::status(fleet.machine(0), "agentless").message(), mentions("cannot run: 2"));
 }
 
@@ -118,21 +119,23 @@ TEST_CASE("a follower's refusal does not confirm a failure", "[node][agentless]"
   CHECK(fleet.becomes(std::string(AgentlessFleet::kMany, 'c'), 10s));
 }
 
-TEST_CASE("a server confirms failures of checks that exceed its own limit", "[node][agentless]") {
+TEST_CASE("checks go on under lowered limits", "[node][agentless]") {
   AgentlessFleet fleet;
   REQUIRE(fleet.enrol("a", R"("TTL": "1h", "Status": "passing")") == "200 ");
   REQUIRE(fleet.enrol_external(kHttpProbe) == "200 true");
   REQUIRE(fleet.becomes("pp", 6s));
-  const std::string owner = fleet.read(0, "agent/checking-server?node=db&check=c");
-  const auto first = static_cast<std::size_t>(owner.at(owner.size() - 2) - '1');
-  const std::size_t limited = (first + GENERATE(1U, 2U)) % 3;
-  fleet.crash(limited);
-  fleet.world.run_for(10s);
-  fleet.config_of(limited).agentless.max_checks = 1;
-  fleet.restart(limited);
-  fleet.world.run_for(10s);
-  fleet.target.status = 500;
-  CHECK(fleet.becomes("pc", 7s));
+  for (std::size_t at = 0; at < 3; ++at) {
+    fleet.crash(at);
+    fleet.config_of(at).agentless.max_checks = 1;
+    fleet.restart(at);
+    fleet.world.run_for(10s);
+    CHECK_THAT(env::TaskRegister::status(fleet.machine(at), "agentless").message(), mentions("max_checks"));
+    fleet.target.status = 500;
+    CHECK(fleet.becomes("pc", 7s));
+    fleet.target.status = 200;
+    CHECK(fleet.becomes("pp", 7s));
+  }
+  CHECK(fleet.enrol_external(kHttpProbe) == "200 true");
 }
 
 TEST_CASE("the confirmation of a replaced definition neither counts nor blocks", "[node][agentless]") {

@@ -3,6 +3,7 @@
 #include "lib/model/catalog/agentless.h"
 
 #include <cstdlib>
+#include <set>
 
 #include <catch2/catch.hpp>
 
@@ -222,6 +223,42 @@ TEST_CASE("the number and the rate of the servers' checks are bounded", "[node][
   CHECK(fleet.health().size() == 6);
   CHECK(fleet.write(0, "agent/service/deregister/b") == "200 ");
   CHECK(fleet.enrol("i", kHttpProbe) == "200 ");
+}
+
+TEST_CASE("no catalog write exceeds the limit on the servers' checks", "[node][agentless]") {
+  AgentlessFleet fleet([](agent::Config& config) { config.agentless.max_checks = 2; });
+  const bool uses_txn = GENERATE(false, true);
+  const bool overlaps = GENERATE(false, true);
+  const std::string order = GENERATE("!abc", "a!bc", "abc!");  // check IDs, and the node's mark
+  CAPTURE(uses_txn, overlaps, order);
+  const auto request = [&](char step) {
+    const std::string node = R"({"Node": "db", "Address": "a", )";
+    const std::string mark = R"(Meta": {"external-node": "true"}})";
+    const std::string check = R"("Check": {"Node": "db", "CheckID": ")" + std::string(1, step) +
+                              R"(", "Definition": {)" + kHttpProbe + "}}}";
+    if (!uses_txn) return node + (step == '!' ? "\"Node" + mark : R"("SkipNodeUpdate": true, )" + check);
+    return step == '!' ? R"([{"Node": {"Verb": "set", "Node": )" + node + '"' + mark + "}}]"
+                       : R"([{"Check": {"Verb": "set", )" + check + "}]";
+  };
+  REQUIRE(fleet.write(0, "catalog/register", R"({"Node": "db", "Address": "a"})") == "200 true");
+  std::multiset<std::string> codes;
+  for (const char step : order) {
+    fleet.send(fleet.leader, "PUT", uses_txn ? "txn" : "catalog/register", request(step))
+        .then([&](const Result<std::string>& reply) { codes.insert(reply->substr(0, 3)); });
+    if (!overlaps) fleet.world.run_for(1s);
+  }
+  fleet.world.run_for(1s);
+  CHECK(codes == std::multiset<std::string>{"200", "200", "200", "429"});
+
+  // Nothing stays reserved, also after a transaction that is rolled back.
+  REQUIRE(fleet.write(0, "catalog/deregister", R"({"Node": "db"})") == "200 true");
+  REQUIRE(fleet.enrol_external(kHttpProbe) == "200 true");
+  CHECK_THAT(fleet.write(0, "txn",
+                         R"([{"Check": {"Verb": "set", "Check": {"Node": "db", "CheckID": "x", )"
+                         R"("ServiceID": "absent", "Definition": {)" +
+                             kHttpProbe + "}}}}]"),
+             StartsWith("409"));
+  CHECK(fleet.enrol("a", kHttpProbe) == "200 ");
 }
 
 TEST_CASE("servers run the checks of a node only while it is marked as external", "[node][agentless]") {

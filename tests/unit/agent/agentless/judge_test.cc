@@ -77,6 +77,13 @@ struct Leaders {
   std::string sent;
 };
 
+TEST_CASE("the failure of a replaced definition opens no vote", "[agentless]") {
+  Leaders leaders("passing");
+  leaders.judge = {leaders.spec, leaders.record, leaders.now};
+  leaders.take("a", {.status = "critical", .age = 1s});
+  CHECK(leaders.take("b", {.status = "critical"}) == "passing");
+}
+
 TEST_CASE("an improvement that predates a failure only causes another probe", "[agentless]") {
   const std::string failure = GENERATE("warning", "critical");
   Leaders leaders(GENERATE(false, true) ? failure : "passing");
