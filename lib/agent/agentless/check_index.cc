@@ -35,6 +35,21 @@ void CheckIndex::rescan() {
   wake();
 }
 
+void CheckIndex::reload() {
+  is_behind_ = true;
+  rescan();
+}
+
+void CheckIndex::await_backlog() {
+  work();
+  is_behind_ = is_behind_ || !invalid_.empty();
+}
+
+bool CheckIndex::catch_up() {
+  if (is_behind_) work();
+  return !is_behind_;
+}
+
 std::optional<Check> CheckIndex::find(const std::string& key) const {
   const state::Snapshot state = store_.snapshot();
   const auto* leaf = state.table<state::CheckTable>().find(key);
@@ -49,13 +64,14 @@ Load CheckIndex::load_of(const std::string& key) const {
 }
 
 Status CheckIndex::health() const {
-  if (refused_.empty()) {
-    const Status limit = policy_.permit({}, total_);
-    return limit.ok() ? limit : Status(limit.code(), "new checks are refused, because " + limit.message());
+  std::string causes;
+  if (!refused_.empty()) {
+    causes = "checks that this server cannot run: " + std::to_string(refused_.size()) + ", such as on " +
+             refused_.begin()->second.message();
   }
-  return {Code::kFailedPrecondition,
-          "checks that this server cannot run: " + std::to_string(refused_.size()) + ", such as on " +
-              refused_.begin()->second.message()};
+  if (const Status limit = policy_.permit({}, total_); !limit.ok())
+    causes += std::string(causes.empty() ? "" : "; ") + "new checks are refused, because " + limit.message();
+  return causes.empty() ? Status() : Status(Code::kFailedPrecondition, causes);
 }
 
 void CheckIndex::wake() {
@@ -67,7 +83,8 @@ void CheckIndex::work() {
   for (std::size_t count = 0; count < kSlice && !invalid_.empty(); ++count)
     refresh(std::string(*invalid_.begin()));
   if (scan_from_) scan_slice();
-  if (scan_from_ || !invalid_.empty()) wake();
+  if (scan_from_ || !invalid_.empty()) return wake();
+  is_behind_ = false;
 }
 
 /// Visits the keys of the state and of this index in order, because a restore may have removed checks.

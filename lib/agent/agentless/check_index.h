@@ -55,6 +55,12 @@ class CheckIndex {
   void invalidate(const std::string& key);
   /// The same for all checks.
   void rescan();
+  /// The same after the state was replaced.
+  void reload();
+  /// Makes catch_up() wait for the changes so far, such as those of a replayed log.
+  void await_backlog();
+  /// Does a slice of the work that these two have left. Until it returns true, load() is too low.
+  bool catch_up();
 
   /// From the state, even if it is not yet indexed.
   std::optional<Check> find(const std::string& key) const;
@@ -79,7 +85,7 @@ class CheckIndex {
   Load total_;
   std::set<std::string> invalid_;
   std::optional<std::string> scan_from_;
-  bool awake_ = false;
+  bool awake_ = false, is_behind_ = false;
 };
 
 }  // namespace discovery::agentless

@@ -23,10 +23,11 @@ Status ClusterChecks::readiness() const {
 }
 
 std::string ClusterChecks::server_of(const model::HealthCheck& check) const {
-  const Load load = index_.load_of(state::table_key({check.node, check.check_id}));
+  const std::optional<Check> found = index_.find(state::table_key({check.node, check.check_id}));
+  if (!found) return {};
   const CheckPlan& plan = prober_->plan();
-  if (load.checks == 0) return {};
-  return load.rate == 0 ? plan.leader : std::string(server_for(check, plan.servers));
+  if (!found->spec.runs()) return plan.leader;
+  return options_.policy.probes(found->spec) ? std::string(server_for(check, plan.servers)) : "";
 }
 
 void ClusterChecks::on_commit(const state::Aftermath& aftermath) {
@@ -36,12 +37,13 @@ void ClusterChecks::on_commit(const state::Aftermath& aftermath) {
 /// In the state of another cluster, the same index may stand for another definition.
 void ClusterChecks::on_restore() {
   prober_.emplace(env_, server_, index_, options_.policy, options_.node_name, options_.checker);
-  index_.rescan();
+  index_.reload();
 }
 
 void ClusterChecks::lead(bool leads) {
   coordinator_.reset();
   if (!leads) return;
+  index_.await_backlog();
   coordinator_.emplace(env_, server_, index_, options_.policy,
                        Coordinator::Options{options_.node_name, options_.datacenter,
                                             prober_ ? prober_->plan().servers : std::vector<std::string>(),

@@ -67,8 +67,6 @@ void Coordinator::inherit(const std::vector<PendingCheck>& pending, Duration rec
 }
 
 void Coordinator::on_check(const std::string& key, const Check* check) {
-  // Without networks the servers probe nothing, and external checks are left to whoever writes them.
-  if (check != nullptr && check->is_external && policy_.allowed_networks.empty()) check = nullptr;
   Duration known_since = roster_.began();
   if (const auto known = tracked_.find(key);
       known != tracked_.end() && (check == nullptr || !known->second.matches(*check))) {
@@ -86,7 +84,7 @@ void Coordinator::on_check(const std::string& key, const Check* check) {
 
   const bool can_expire = check->spec.ttl > Duration::zero() && record.status != model::kCritical;
   if (can_expire && !expiry_.contains(key)) expiry_.set(key, base::deadline_after(now(), check->spec.ttl));
-  if (!is_reapable(*check)) {
+  if (!is_reapable(*check) || (check->is_external && !entry->second.was_dialed)) {
     reaping_.clear(key);
   } else if (!reaping_.contains(key)) {
     reaping_.set(key, base::deadline_after(now(), reap_after(*check)));
@@ -223,9 +221,23 @@ void Coordinator::judge(const model::CheckObservation& observation, const std::s
   const auto* record = state.table<state::CheckTable>().find(key);
   if (record == nullptr || entry == tracked_.end() || entry->second.defined != observation.defined) return;
   Judge& judge = entry->second.judge;
-  if (auto verdict = judge.take(observation, reporter, {*record->value(), roster_, now(), decides_alone_}))
+  const bool is_external = record->value()->node != model::kAgentlessNode;
+  if (is_external) note_dial(observation, reporter);
+  // If no server has networks, external checks are left to whoever writes their status.
+  const bool abstains = is_external && policy_.allowed_networks.empty();
+  if (auto verdict =
+          judge.take(observation, reporter, {*record->value(), roster_, now(), decides_alone_, abstains}))
     verdicts_[key] = *std::move(verdict);
   if (judge.is_pending(*record->value())) pending_.insert(key);
+}
+
+/// Nothing registers an external service again, so the time until its removal counts only while the settings
+/// let it be dialed.
+void Coordinator::note_dial(const model::CheckObservation& observation, const std::string& reporter) {
+  const bool is_refused = observation.status == kRefusedStatus;
+  if (is_refused && reporter != roster_.leader()) return;
+  bool& was_dialed = tracked_.at(observation.key).was_dialed;
+  if (std::exchange(was_dialed, !is_refused) == is_refused) index_.invalidate(observation.key);
 }
 
 std::optional<Check> Coordinator::find_tracked(const std::string& key) const {

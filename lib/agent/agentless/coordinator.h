@@ -54,7 +54,8 @@ class Coordinator {
   struct Tracked : Definition {
     Judge judge{};
     Duration written_at{};
-    bool extended = false;  ///< its TTL has had its grace since the last heartbeat
+    bool extended = false;    ///< its TTL has had its grace since the last heartbeat
+    bool was_dialed = false;  ///< its latest result was no refusal
   };
 
   Async<model::Outcome> register_checks(model::AgentlessChange change, const Call& call);
@@ -63,6 +64,7 @@ class Coordinator {
   model::Outcome take_report(const model::CheckReport& report);
   std::vector<PendingCheck> list_pending();
   void judge(const model::CheckObservation& observation, const std::string& reporter);
+  void note_dial(const model::CheckObservation& observation, const std::string& reporter);
   /// Nothing if it has changed since on_check().
   std::optional<Check> find_tracked(const std::string& key) const;
   bool is_news(const std::string& key, const model::HealthCheck& record, const Verdict& verdict) const;

@@ -37,6 +37,7 @@ std::map<std::string, bool> keep_external_marks(const state::Snapshot& state, mo
 }
 
 std::optional<model::CheckSpec> add_probe(NodeWrites& writes, const model::HealthCheck& check) {
+  if (state::lower(check.node) == model::kAgentlessNode) return std::nullopt;  // defined elsewhere
   std::optional<model::CheckSpec> spec = state::external_probe(check);
   if (spec)
     writes[state::lower(check.node)].checks[state::table_key({check.node, check.check_id})] = Load::of(*spec);
@@ -67,10 +68,12 @@ Result<NodeWrites> complete_registration(const state::Snapshot& state, const Pol
   for (model::HealthCheck& check : command.checks) {
     const std::optional<model::CheckSpec> spec = add_probe(writes, check);
     if (!spec || !is_marked) continue;
-    if (Status status = policy.permit(*spec); !status.ok()) return status;
     const auto* stored =
         state.table<state::CheckTable>().find(state::table_key({command.node, check.check_id}));
-    if (stored == nullptr || !same_definition(*stored->value(), check)) continue;
+    const bool is_unchanged = stored != nullptr && same_definition(*stored->value(), check);
+    if (is_unchanged && !policy.probes(*spec)) continue;  // the caller owns its status
+    if (Status status = policy.permit(*spec); !status.ok()) return status;
+    if (!is_unchanged) continue;
     check.status = stored->value()->status;
     check.output = stored->value()->output;
   }

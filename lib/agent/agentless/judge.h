@@ -31,7 +31,8 @@ class Judge {
     const model::HealthCheck& record;
     Roster& roster;  ///< receives requests for probes, and false alarms
     Duration now;
-    bool decides_alone;  ///< there is no second server
+    bool decides_alone;            ///< there is no second server
+    bool leader_abstains = false;  ///< its refusal of the target counts no more than a follower's
   };
 
   Judge() = default;

@@ -79,6 +79,11 @@ Status Policy::permit(const model::CheckSpec& spec) const {
   return refusal(host + " is not in agentless.allowed_networks");
 }
 
+bool Policy::probes(const model::CheckSpec& spec) const {
+  return spec.runs() && spec.args.empty() && spec.kind() != CheckKind::kOsService &&
+         !allowed_networks.empty();
+}
+
 Status Policy::permit(const Load& current, const Load& added) const {
   const auto exceeded = [](const char* key, std::int64_t value) {
     return Status(Code::kResourceExhausted, std::string("the servers' checks would exceed agentless.") + key +

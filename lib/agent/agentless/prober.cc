@@ -99,7 +99,8 @@ void Prober::on_confirmation(const health::Report& result) {
 void Prober::observe(const health::Report& result, const Definition& definition, bool confirms) {
   if (unsent_.empty() && !reporting_) report_in(kBatchDelay);
   const bool is_refused = result.seen.health == health::Health::kCritical && result.seen.code == 0 &&
-                          result.seen.output.find(health::kDialRefusal) != std::string::npos;
+                          (policy_.allowed_networks.empty() ||
+                           result.seen.output.find(health::kDialRefusal) != std::string::npos);
   enqueue({{result.check_id, definition.defined,
             std::string(is_refused ? kRefusedStatus : health::to_string(result.seen.health)),
             policy_.discard_output ? std::string() : std::move(result.seen.output), confirms, result.latency},

@@ -8,9 +8,12 @@ namespace discovery::agentless {
 
 Result<Quota::Reservation> Quota::reserve(NodeWrites writes) {
   if (writes.empty()) return Reservation();
+  const bool knows_load = index_.catch_up();
   Load added;
   for (auto& [node, write] : writes) added = added + growth_of(node, write);
   added = {std::max<std::int64_t>(added.checks, 0), std::max<std::int64_t>(added.rate, 0)};
+  if (!knows_load && (added.checks > 0 || added.rate > 0))
+    return Status(Code::kUnavailable, "the leader is still loading its checks; nothing was changed");
   if (Status status = policy_.permit(index_.load() + reserved_, added); !status.ok()) return status;
   reserved_ = reserved_ + added;
   std::vector<InFlight::iterator> entries;

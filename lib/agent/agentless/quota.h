@@ -28,7 +28,8 @@ class Quota {
   Quota(const state::Store& store, CheckIndex& index, const Policy& policy)
       : store_(store), index_(index), policy_(policy) {}
 
-  /// kResourceExhausted if the writes raise the load over the limit. A reservation may outlive this object.
+  /// kResourceExhausted if the writes raise the load over the limit, and kUnavailable while the load is
+  /// unknown. A reservation may outlive this object.
   Result<Reservation> reserve(NodeWrites writes);
 
  private:

@@ -81,7 +81,7 @@ constexpr auto kSymptoms = std::to_array<SymptomInfo>({
     {"upkeep", "upkeep", "A background write of the leader fails",
      "The leader's log has the cause. Check its disk, and that no two nodes share a name or ID.", TaskRule{}},
     {"agentless", "agentless",
-     "Checks of agentless instances or external nodes do not run, so their health may be outdated",
+     "Checks of agentless instances or external nodes are refused, delayed or over a limit",
      "Give all servers the same agentless settings, with allowed_networks and limits that cover the checks, "
      "and check that they reach the leader's RPC port.",
      TaskRule{}},

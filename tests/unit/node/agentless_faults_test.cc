@@ -86,6 +86,67 @@ TEST_CASE("wrong allowed networks delete no instance", "[node][agentless]") {
   CHECK_THAT(env::TaskRegister::status(fleet.machine(0), "agentless").message(), mentions("cannot run: 2"));
 }
 
+TEST_CASE("an external service is removed only if the servers may dial it", "[node][agentless]") {
+  AgentlessFleet fleet;
+  fleet.target.status = 302;  // to a forbidden address
+  REQUIRE(fleet.enrol_external(kHttpProbe + R"(, "DeregisterCriticalServiceAfter": "1m")") == "200 true");
+  fleet.world.run_for(2min);
+  CHECK(fleet.health() == "c");
+  fleet.target.status = 500;
+  CHECK_FALSE(fleet.becomes("", 50s));
+  CHECK(fleet.becomes("", 30s));
+}
+
+TEST_CASE("external checks belong to their writer until one server may dial", "[node][agentless]") {
+  AgentlessFleet fleet;
+  REQUIRE(fleet.enrol_external(kHttpProbe) == "200 true");
+  REQUIRE(fleet.becomes("p", 6s));
+  const auto restart_with = [&](std::size_t at, std::vector<std::string> networks) {
+    fleet.crash(at);
+    fleet.config_of(at).agentless.allowed_networks = std::move(networks);
+    fleet.restart(at);
+    fleet.world.run_for(15s);
+  };
+  for (std::size_t at = 0; at < 3; ++at) restart_with(at, {});
+  CHECK(fleet.health() == "p");
+  CHECK(fleet.read(0, "agent/checking-server?node=db&check=c") == "200 \"\"");
+  CHECK(fleet.enrol_external(kHttpProbe) == "200 true");  // with the default status
+  CHECK(fleet.health() == "c");
+
+  restart_with((fleet.await_leader() + GENERATE(1U, 2U)) % 3, {"10.1.0.0/16"});
+  CHECK(fleet.health() == "p");
+  fleet.target.status = 500;
+  CHECK(fleet.becomes("c", 7s));
+}
+
+TEST_CASE("a catalog write earns no quota from an agentless check", "[node][agentless]") {
+  AgentlessFleet fleet([](agent::Config& config) { config.agentless.max_probes_per_second = 1; }, 1);
+  const std::string probe = R"("TCP": "10.1.0.1:80", "Interval": )";
+  REQUIRE(fleet.enrol("a", probe + R"("1s")") == "200 ");
+  REQUIRE(fleet.enrol_external("") == "200 true");
+  const auto set = [&](const std::string& node, const std::string& interval) {
+    return R"({"Check": {"Verb": "set", "Check": {"CheckID": "service:a", "Node": ")" + node +
+           R"(", "Definition": {)" + probe + '"' + interval + "\"}}}}";
+  };
+  CHECK_THAT(fleet.write(0, "txn", "[" + set("_Agentless", "1h") + "," + set("db", "2s") + "]"),
+             StartsWith("429"));
+}
+
+TEST_CASE("the limit holds while a restarted server counts its checks", "[node][agentless]") {
+  constexpr int kChecks = 3000;
+  AgentlessFleet fleet([](agent::Config& config) { config.agentless.max_checks = kChecks; }, 1);
+  std::string checks;
+  for (int i = 0; i < kChecks; ++i) checks += std::string(i > 0 ? "," : "") + R"({"TTL": "1h"})";
+  REQUIRE(fleet.write(0, "agent/service/register",
+                      R"({"Name": "many", "Address": "a", "Checks": [)" + checks + "]}") == "200 ");
+  fleet.crash(0);
+  fleet.restart(0);
+  for (int i = 0; i < kChecks / 100; ++i) REQUIRE(fleet.enrol("a", kPassingTtl) != "200 ");
+  CHECK(fleet.write(0, "agent/service/deregister/many") == "200 ");
+  fleet.world.run_for(1s);
+  CHECK(fleet.enrol("a", kPassingTtl) == "200 ");
+}
+
 TEST_CASE("the leader's settings overrule those of followers", "[node][agentless]") {
   AgentlessFleet fleet;
   fleet.enrol_many();
