@@ -268,6 +268,7 @@ class Core {
     std::optional<SnapshotRequest> snapshot{};
     bool restages = false;
     Index staged_last = 0;
+    Time shared_until{};  ///< at a leader: until when the followers had not stored these entries either
   };
   struct Staged {
     SnapshotRequest snapshot{};

@@ -60,18 +60,23 @@ void Core::tend() {
 }
 
 /// A leader whose disk hangs or is full transfers leadership, and steps down if that fails; then the result
-/// is true. With a full disk it stays unless the others form a quorum that has stored more: no successor
-/// could commit either, and it can still answer reads.
+/// is true. While the others form no quorum that has stored more, no successor could commit either, and this
+/// one can still answer reads. That excuses a stall only for a while: they may be waiting for this disk.
 bool Core::yield_for_disk() {
+  constexpr int kMaxSharedTimeouts = 9;
   const Duration timeout = options_.election_timeout;
-  const bool hangs = writing_ && now_ - writing_->began >= timeout && configuration().voters() > 1;
-  const bool outrun = disk_full() && configuration().quorum([&](const Server& server) {
+  const Index stored_by_others = configuration().quorum([&](const Server& server) {
     const Progress* known = follower(server.id);
-    return known != nullptr && known->match() > durable();
+    return known != nullptr ? known->match() : Index{0};
   });
+  if (writing_ && stored_by_others < writing_->last)
+    writing_->shared_until = std::min(now_, writing_->began + kMaxSharedTimeouts * timeout);
+  const Time stalled_since = writing_ ? std::max(writing_->began, writing_->shared_until) : now_;
+  const bool hangs = now_ - stalled_since >= timeout && configuration().voters() > 1;
+  const bool outrun = disk_full() && stored_by_others > durable();
   if (!hangs && !outrun) return false;
   if (hangs) output_.disk_fault = {Code::kUnavailable, "the disk has stalled for an election timeout"};
-  if (now_ - (hangs ? writing_->began : full_since_) >= 3 * timeout) {
+  if (now_ - (hangs ? stalled_since : full_since_) >= 3 * timeout) {
     follow(hard_.term, {});
     return true;
   }
