@@ -43,8 +43,7 @@ std::optional<Verdict> Judge::take(const model::CheckObservation& result, const 
     if (health == Health::kWarning && !is_current) return probe_again(result.key, context);
     if (result.waited <= kMaxWait && may_vote(result, server, context)) {
       // The leader's settings decide on removals.
-      const bool abstains =
-          result.status == kRefusedStatus && (server != context.roster.leader() || context.leader_abstains);
+      const bool abstains = result.status == kRefusedStatus && server != context.roster.leader();
       add_vote({server, {result.status, result.output}, began, abstains});
     }
     return count_votes(result.key, context);
@@ -117,7 +116,6 @@ std::optional<Verdict> Judge::count_votes(const std::string& key, const Context&
     reopen_vote();
     if (results < 2) return probe_again(key, context);  // now its server may be asked
   }
-  if (results == 0) votes_.clear();  // ask all again next time, because their settings may change
   if (results == 0 || (votes_.size() < 2 && !context.decides_alone)) return std::nullopt;
   const auto rank = [](const Vote& vote) {  // an inherited vote has no output
     return std::tuple(vote.abstains, health_of(vote.verdict.status), vote.verdict.output.empty());

@@ -31,8 +31,7 @@ class Judge {
     const model::HealthCheck& record;
     Roster& roster;  ///< receives requests for probes, and false alarms
     Duration now;
-    bool decides_alone;            ///< there is no second server
-    bool leader_abstains = false;  ///< its refusal of the target counts no more than a follower's
+    bool decides_alone;  ///< there is no second server
   };
 
   Judge() = default;

@@ -268,7 +268,11 @@ class Core {
     std::optional<SnapshotRequest> snapshot{};
     bool restages = false;
     Index staged_last = 0;
-    Time shared_until{};  ///< at a leader: until when the followers had not stored these entries either
+    /// \name At a leader, to tell whether the followers' disks have stalled too
+    /// @{
+    Index awaited = 0;  ///< the end of the log at `awaited_since`
+    Time awaited_since{}, shared_until{};
+    /// @}
   };
   struct Staged {
     SnapshotRequest snapshot{};

@@ -60,8 +60,8 @@ void Core::tend() {
 }
 
 /// A leader whose disk hangs or is full transfers leadership, and steps down if that fails; then the result
-/// is true. While the others form no quorum that has stored more, no successor could commit either, and this
-/// one can still answer reads. That excuses a stall only for a while: they may be waiting for this disk.
+/// is true. While the others form no quorum that stores new entries, no successor could commit either, and
+/// this one can still answer reads. That excuses a stall only for a while: they may be waiting for this disk.
 bool Core::yield_for_disk() {
   constexpr int kMaxSharedTimeouts = 9;
   const Duration timeout = options_.election_timeout;
@@ -69,8 +69,12 @@ bool Core::yield_for_disk() {
     const Progress* known = follower(server.id);
     return known != nullptr ? known->match() : Index{0};
   });
-  if (writing_ && stored_by_others < writing_->last)
+  if (writing_ && stored_by_others >= writing_->awaited) {
+    writing_->awaited = log_.last().index;
+    writing_->awaited_since = now_;
+  } else if (writing_ && now_ - writing_->awaited_since >= timeout / 4) {
     writing_->shared_until = std::min(now_, writing_->began + kMaxSharedTimeouts * timeout);
+  }
   const Time stalled_since = writing_ ? std::max(writing_->began, writing_->shared_until) : now_;
   const bool hangs = now_ - stalled_since >= timeout && configuration().voters() > 1;
   const bool outrun = disk_full() && stored_by_others > durable();
