@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "lib/cluster/server/log/raft_log.h"
 #include "lib/cluster/server/replication/replicas.h"
 #include "lib/cluster/state/protection.h"
 #include "lib/cluster/state/sessions.h"
@@ -168,6 +169,8 @@ Async<model::Outcome> Leader::guarded(Async<model::Outcome> operation) {
 }
 
 void Leader::register_self() {
+  if (options_.raft_log != nullptr && options_.raft_log->node().replacing())  // it refuses writes meanwhile
+    return registering_->start(kRetry, [this] { register_self(); });
   propose(options_.self).then([this](const Result<model::Outcome>& outcome) {
     registration_task_.report(outcome.status());
     if (outcome.ok()) return;
