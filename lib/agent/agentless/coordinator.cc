@@ -221,12 +221,8 @@ void Coordinator::judge(const model::CheckObservation& observation, const std::s
   const auto* record = state.table<state::CheckTable>().find(key);
   if (record == nullptr || entry == tracked_.end() || entry->second.defined != observation.defined) return;
   Judge& judge = entry->second.judge;
-  const bool is_external = record->value()->node != model::kAgentlessNode;
-  if (is_external) note_dial(observation, reporter);
-  // If no server has networks, external checks are left to whoever writes their status.
-  const bool abstains = is_external && policy_.allowed_networks.empty();
-  if (auto verdict =
-          judge.take(observation, reporter, {*record->value(), roster_, now(), decides_alone_, abstains}))
+  if (record->value()->node != model::kAgentlessNode) note_dial(observation, reporter);
+  if (auto verdict = judge.take(observation, reporter, {*record->value(), roster_, now(), decides_alone_}))
     verdicts_[key] = *std::move(verdict);
   if (judge.is_pending(*record->value())) pending_.insert(key);
 }

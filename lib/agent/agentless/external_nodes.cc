@@ -71,7 +71,7 @@ Result<NodeWrites> complete_registration(const state::Snapshot& state, const Pol
     const auto* stored =
         state.table<state::CheckTable>().find(state::table_key({command.node, check.check_id}));
     const bool is_unchanged = stored != nullptr && same_definition(*stored->value(), check);
-    if (is_unchanged && !policy.probes(*spec)) continue;  // the caller owns its status
+    if (is_unchanged && !has_target(*spec)) continue;  // the caller owns its status
     if (Status status = policy.permit(*spec); !status.ok()) return status;
     if (!is_unchanged) continue;
     check.status = stored->value()->status;

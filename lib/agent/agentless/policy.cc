@@ -79,11 +79,6 @@ Status Policy::permit(const model::CheckSpec& spec) const {
   return refusal(host + " is not in agentless.allowed_networks");
 }
 
-bool Policy::probes(const model::CheckSpec& spec) const {
-  return spec.runs() && spec.args.empty() && spec.kind() != CheckKind::kOsService &&
-         !allowed_networks.empty();
-}
-
 Status Policy::permit(const Load& current, const Load& added) const {
   const auto exceeded = [](const char* key, std::int64_t value) {
     return Status(Code::kResourceExhausted, std::string("the servers' checks would exceed agentless.") + key +
@@ -99,6 +94,11 @@ Status Policy::permit(const Load& current, const Load& added) const {
 std::size_t Policy::output_limit(const model::CheckSpec& spec) const {
   return spec.output_max_size > 0 ? std::min(max_output, static_cast<std::size_t>(spec.output_max_size))
                                   : max_output;
+}
+
+bool has_target(const model::CheckSpec& spec) {
+  return !spec.http.empty() || !spec.tcp.empty() || !spec.udp.empty() || !spec.grpc.empty() ||
+         !spec.h2ping.empty();
 }
 
 Status complete(model::AgentlessChange& change) {

@@ -46,12 +46,13 @@ struct Policy {
   /// kInvalidArgument for a kind of check that servers do not run, or a target that is certainly not
   /// allowed. Names and redirects are judged when they are dialed.
   Status permit(const model::CheckSpec& spec) const;
-  /// Whether this server dials anything for checks of this kind.
-  bool probes(const model::CheckSpec& spec) const;
   /// kResourceExhausted if `added` raises `current` over the limit.
   Status permit(const Load& current, const Load& added) const;
   std::size_t output_limit(const model::CheckSpec& spec) const;
 };
+
+/// Whether the check has a network target. Servers run no other probes.
+bool has_target(const model::CheckSpec& spec);
 
 /// Validates a request as an agent would, and fills in its defaults. Idempotent. kInvalidArgument.
 Status complete(model::AgentlessChange& change);

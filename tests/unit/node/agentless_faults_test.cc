@@ -78,11 +78,11 @@ TEST_CASE("wrong allowed networks delete no instance", "[node][agentless]") {
   REQUIRE(fleet.enrol_external(probe) == "200 true");
   REQUIRE(fleet.becomes("pp", 6s));
   fleet.crash(0);
-  const bool probes = GENERATE(false, true);
-  fleet.config_of(0).agentless.allowed_networks.assign(probes ? 1 : 0, "10.9.0.0/16");
+  const bool has_networks = GENERATE(false, true);
+  fleet.config_of(0).agentless.allowed_networks.assign(has_networks ? 1 : 0, "10.9.0.0/16");
   fleet.restart(0);
   fleet.world.run_for(2min);
-  CHECK(fleet.health() == (probes ? "cc" : "cp"));
+  CHECK(fleet.health() == "cc");
   CHECK_THAT(env::TaskRegister::status(fleet.machine(0), "agentless").message(), mentions("cannot run: 2"));
 }
 
@@ -97,7 +97,7 @@ TEST_CASE("an external service is removed only if the servers may dial it", "[no
   CHECK(fleet.becomes("", 30s));
 }
 
-TEST_CASE("external checks belong to their writer until one server may dial", "[node][agentless]") {
+TEST_CASE("an external check is critical until one server may dial it", "[node][agentless]") {
   AgentlessFleet fleet;
   REQUIRE(fleet.enrol_external(kHttpProbe) == "200 true");
   REQUIRE(fleet.becomes("p", 6s));
@@ -108,15 +108,26 @@ TEST_CASE("external checks belong to their writer until one server may dial", "[
     fleet.world.run_for(15s);
   };
   for (std::size_t at = 0; at < 3; ++at) restart_with(at, {});
-  CHECK(fleet.health() == "p");
-  CHECK(fleet.read(0, "agent/checking-server?node=db&check=c") == "200 \"\"");
-  CHECK(fleet.enrol_external(kHttpProbe) == "200 true");  // with the default status
   CHECK(fleet.health() == "c");
 
   restart_with((fleet.await_leader() + GENERATE(1U, 2U)) % 3, {"10.1.0.0/16"});
   CHECK(fleet.health() == "p");
   fleet.target.status = 500;
   CHECK(fleet.becomes("c", 7s));
+}
+
+TEST_CASE("the status of an external script belongs to its writer", "[node][agentless]") {
+  AgentlessFleet fleet({}, 1);
+  const std::string check =
+      R"("Check": {"Name": "c", "ServiceID": "web", "Status": "passing", "Definition": {)";
+  const std::string script = R"("ScriptArgs": ["true"], "Interval": "1s")";
+  const std::string node = R"({"Node": "db", "Address": "a", "NodeMeta": {"external-node": "true"})";
+  REQUIRE(fleet.enrol_external(script, "false") == "200 true");
+  REQUIRE(fleet.write(0, "catalog/register", node + "}") == "200 true");
+  CHECK(fleet.write(0, "catalog/register", node + "," + check + script + "}}}") == "200 true");
+  fleet.world.run_for(10s);
+  CHECK(fleet.health() == "p");
+  CHECK(fleet.read(0, "agent/checking-server?node=db&check=c") == "200 \"\"");
 }
 
 TEST_CASE("a catalog write earns no quota from an agentless check", "[node][agentless]") {
