@@ -270,7 +270,7 @@ class Core {
     Index staged_last = 0;
     /// \name At a leader, to tell whether the followers' disks have stalled too
     /// @{
-    Index awaited = 0;  ///< the end of the log at `awaited_since`
+    Index awaited = 0;  ///< the next entry that they must store
     Time awaited_since{}, shared_until{};
     /// @}
   };

@@ -70,9 +70,9 @@ bool Core::yield_for_disk() {
     return known != nullptr ? known->match() : Index{0};
   });
   if (writing_ && stored_by_others >= writing_->awaited) {
-    writing_->awaited = log_.last().index;
+    writing_->awaited = std::min(log_.last().index, stored_by_others + 1);
     writing_->awaited_since = now_;
-  } else if (writing_ && now_ - writing_->awaited_since >= timeout / 4) {
+  } else if (writing_ && now_ - writing_->awaited_since >= timeout / 2) {
     writing_->shared_until = std::min(now_, writing_->began + kMaxSharedTimeouts * timeout);
   }
   const Time stalled_since = writing_ ? std::max(writing_->began, writing_->shared_until) : now_;

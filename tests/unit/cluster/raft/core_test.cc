@@ -78,6 +78,21 @@ TEST_CASE_METHOD(ScriptedCore, "A restarted follower honors the lease of a leade
   CHECK(grants_vote("c", 3));
 }
 
+TEST_CASE_METHOD(ScriptedCore, "Slow followers do not excuse a leader's stalled disk", "[raft][core]") {
+  become_leader();
+  const Index first = core->last().index;
+  const Duration timeout = core->options().election_timeout;
+  for (const Time began = now; now < began + 2 * timeout && !core->transferring(); core->wake(now)) {
+    REQUIRE(core->propose(now, EntryType::kCommand, "x").ok());
+    (void)core->take();  // the write never ends
+    const Index stored = first + static_cast<Index>((now - began) / (timeout / 3));
+    for (const char* from : {"b", "c"})
+      core->receive(now, {from, id, core->term(), {.last = stored, .sent = now}, AppendReply{}});
+    now += timeout / 10;
+  }
+  CHECK(core->transferring());
+}
+
 TEST_CASE_METHOD(ScriptedCore, "A vote from an earlier election does not count", "[raft][core]") {
   become_candidate();
   become_candidate();
