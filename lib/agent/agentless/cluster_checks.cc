@@ -17,6 +17,11 @@ ClusterChecks::ClusterChecks(env::Env& env, server::Server& server, Options opti
 
 ClusterChecks::~ClusterChecks() { server_.set_checks(nullptr); }
 
+Status ClusterChecks::health() const {
+  const Status contact = coordinator_ ? coordinator_->health() : Status();
+  return contact.ok() ? index_.health() : contact;
+}
+
 Status ClusterChecks::readiness() const {
   if (coordinator_ || !prober_ || !prober_->is_cut_off()) return {};
   return {Code::kUnavailable, "this server's requests do not reach the leader"};

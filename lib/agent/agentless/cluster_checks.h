@@ -28,7 +28,7 @@ class ClusterChecks final : private server::ServerChecks {
 
   /// After the server has started.
   void start() { on_restore(); }
-  Status health() const { return index_.health(); }
+  Status health() const;
   /// Fails while this server would lose heartbeats, although it may still receive the log.
   Status readiness() const;
   void set_discard_output(bool discard) noexcept { options_.policy.discard_output = discard; }

@@ -109,7 +109,11 @@ Async<model::Outcome> Coordinator::carry_out(AgentlessChange change, const Call&
 }
 
 Result<Quota::Reservation> Coordinator::admit(model::Command& command) {
-  Result<NodeWrites> writes = complete_external_writes(server_.store().snapshot(), policy_, command);
+  // A new leader has yet to hear the others.
+  const bool can_confirm =
+      decides_alone_ || roster_.reporters() > 1 || now() - roster_.began() < Contact::kOutage;
+  Result<NodeWrites> writes =
+      complete_external_writes(server_.store().snapshot(), policy_, can_confirm, command);
   if (!writes.ok()) return writes.status();
   return quota_.reserve(*std::move(writes));
 }
@@ -258,11 +262,13 @@ void Coordinator::advance_roster() {
   const model::ClusterState* const cluster = is_alone ? server_.cluster() : nullptr;
   decides_alone_ = is_alone && (cluster == nullptr || cluster->voters.size() < 2);
   contact_.advance(now(), !decides_alone_);
-  contact_task_.report(contact_.is_unreliable()
-                           ? Status(Code::kUnavailable,
-                                    "other servers lack agentless.enabled or do not reach the leader "
-                                    "reliably, so checks fail late or never")
-                           : Status());
+}
+
+Status Coordinator::health() const {
+  if (!contact_.is_unreliable()) return {};
+  return {Code::kUnavailable,
+          "other servers lack agentless.enabled or do not reach the leader reliably, so checks fail late or "
+          "never"};
 }
 
 /// Only to a live voter with the setting, and only if those form a quorum without this server.

@@ -44,6 +44,8 @@ class Coordinator {
   /// Continues from what the previous leader has sent.
   void inherit(const std::vector<PendingCheck>& pending, Duration received_at);
   void on_check(const std::string& key, const Check* check);
+  /// Why checks may fail late or never.
+  Status health() const;
   /// \name See server::ServerChecks
   /// @{
   Async<model::Outcome> carry_out(model::AgentlessChange change, const Call& call);
@@ -99,7 +101,6 @@ class Coordinator {
   Quota quota_{server_.store(), index_, policy_};
   const std::unique_ptr<env::Timer> timer_;
   env::BackgroundTask task_{env_, "agentless", "writing a check's result"};
-  env::BackgroundTask contact_task_{env_, "agentless"};
   base::Lifetime lifetime_;
 };
 

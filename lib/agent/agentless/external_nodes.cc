@@ -57,7 +57,7 @@ NodeWrites complete_transaction(const state::Snapshot& state, model::TxnCommand&
   return writes;
 }
 
-Result<NodeWrites> complete_registration(const state::Snapshot& state, const Policy& policy,
+Result<NodeWrites> complete_registration(const state::Snapshot& state, const Policy& policy, bool can_confirm,
                                          model::RegisterCommand& command) {
   if (has_lasting_mark(state, command.node)) mark_unless_set(command.node_meta);
   const auto* node = state.table<state::NodeTable>().find(state::lower(command.node));
@@ -70,10 +70,15 @@ Result<NodeWrites> complete_registration(const state::Snapshot& state, const Pol
     if (!spec || !is_marked) continue;
     const auto* stored =
         state.table<state::CheckTable>().find(state::table_key({command.node, check.check_id}));
-    const bool is_unchanged = stored != nullptr && same_definition(*stored->value(), check);
-    if (is_unchanged && !has_target(*spec)) continue;  // the caller owns its status
-    if (Status status = policy.permit(*spec); !status.ok()) return status;
-    if (!is_unchanged) continue;
+    if (stored == nullptr || !same_definition(*stored->value(), check)) {
+      if (Status status = policy.permit(*spec); !status.ok()) return status;
+      continue;
+    }
+    if (!has_target(*spec)) continue;  // the caller owns its status
+    if (!can_confirm && check.status != model::kPassing && check.status != stored->value()->status)
+      return Status(
+          Code::kUnavailable,
+          "the leader cannot confirm a check's failure: no other server with agentless.enabled reaches it");
     check.status = stored->value()->status;
     check.output = stored->value()->output;
   }
@@ -83,11 +88,11 @@ Result<NodeWrites> complete_registration(const state::Snapshot& state, const Pol
 }  // namespace
 
 Result<NodeWrites> complete_external_writes(const state::Snapshot& state, const Policy& policy,
-                                            model::Command& command) {
+                                            bool can_confirm, model::Command& command) {
   if (auto* txn = std::get_if<model::TxnCommand>(&command)) return complete_transaction(state, *txn);
   auto* const registration = std::get_if<model::RegisterCommand>(&command);
   if (registration == nullptr || !registration->peer.empty()) return NodeWrites();
-  return complete_registration(state, policy, *registration);
+  return complete_registration(state, policy, can_confirm, *registration);
 }
 
 }  // namespace discovery::agentless

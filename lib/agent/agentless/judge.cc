@@ -118,7 +118,8 @@ std::optional<Verdict> Judge::count_votes(const std::string& key, const Context&
   }
   if (results == 0 || (votes_.size() < 2 && !context.decides_alone)) return std::nullopt;
   const auto rank = [](const Vote& vote) {  // an inherited vote has no output
-    return std::tuple(vote.abstains, health_of(vote.verdict.status), vote.verdict.output.empty());
+    return std::tuple(vote.abstains, health_of(vote.verdict.status), vote.verdict.output.empty(),
+                      vote.verdict.status == kRefusedStatus);
   };
   return accept(std::ranges::min_element(votes_, {}, rank)->verdict, suspected_at_,
                 std::ranges::max_element(votes_, {}, &Vote::began)->began, context);

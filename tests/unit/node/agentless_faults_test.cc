@@ -108,12 +108,14 @@ TEST_CASE("an external check is critical until one server may dial it", "[node][
     fleet.world.run_for(15s);
   };
   for (std::size_t at = 0; at < 3; ++at) restart_with(at, {});
+  CHECK(fleet.enrol_external(kHttpProbe) == "200 true");
   CHECK(fleet.health() == "c");
 
   restart_with((fleet.await_leader() + GENERATE(1U, 2U)) % 3, {"10.1.0.0/16"});
   CHECK(fleet.health() == "p");
   fleet.target.status = 500;
   CHECK(fleet.becomes("c", 7s));
+  CHECK_THAT(fleet.read(0, "health/node/db"), !mentions("allowed networks"));
 }
 
 TEST_CASE("the status of an external script belongs to its writer", "[node][agentless]") {
@@ -128,6 +130,29 @@ TEST_CASE("the status of an external script belongs to its writer", "[node][agen
   fleet.world.run_for(10s);
   CHECK(fleet.health() == "p");
   CHECK(fleet.read(0, "agent/checking-server?node=db&check=c") == "200 \"\"");
+}
+
+TEST_CASE("a leader that can confirm no failure discards no caller's status", "[node][agentless]") {
+  AgentlessFleet fleet;
+  REQUIRE(fleet.enrol_external(kHttpProbe) == "200 true");
+  REQUIRE(fleet.becomes("p", 6s));
+  REQUIRE_THAT(fleet.write(0, "txn",
+                           R"([{"Check": {"Verb": "set", "Check": {"Node": "db", "CheckID": "refused", )"
+                           R"("Definition": {"TCP": "10.2.0.1:80"}}}}])"),
+               StartsWith("200"));
+  for (const std::size_t at : {fleet.follower, (fleet.follower + 1) % 3}) {
+    fleet.crash(at);
+    fleet.config_of(at).agentless = {};
+    fleet.restart(at);
+    fleet.world.run_for(20s);
+  }
+  const std::string id = fleet.agent(fleet.leader).facts().node_id;  // it has handed over meanwhile
+  REQUIRE(fleet.wait_for(fleet.agent(0).control().transfer_leadership(id, {})).ok());
+  fleet.world.run_for(20s);
+  REQUIRE(fleet.await_leader() == fleet.leader);
+  CHECK_THAT(fleet.enrol_external(kHttpProbe), mentions("cannot confirm"));
+  CHECK_THAT(env::TaskRegister::status(fleet.machine(fleet.leader), "agentless").message(),
+             mentions("other servers lack"));
 }
 
 TEST_CASE("a catalog write earns no quota from an agentless check", "[node][agentless]") {
