@@ -109,11 +109,10 @@ Async<model::Outcome> Coordinator::carry_out(AgentlessChange change, const Call&
 }
 
 Result<Quota::Reservation> Coordinator::admit(model::Command& command) {
-  // A new leader has yet to hear the others.
-  const bool can_confirm =
-      decides_alone_ || roster_.reporters() > 1 || now() - roster_.began() < Contact::kOutage;
+  const auto can_confirm = [this] { return decides_alone_ || roster_.reporters() > 1; };
+  if (!can_confirm()) advance_roster();  // the first tick may not have run yet
   Result<NodeWrites> writes =
-      complete_external_writes(server_.store().snapshot(), policy_, can_confirm, command);
+      complete_external_writes(server_.store().snapshot(), policy_, can_confirm(), command);
   if (!writes.ok()) return writes.status();
   return quota_.reserve(*std::move(writes));
 }

@@ -75,7 +75,10 @@ Result<NodeWrites> complete_registration(const state::Snapshot& state, const Pol
       continue;
     }
     if (!has_target(*spec)) continue;  // the caller owns its status
-    if (!can_confirm && check.status != model::kPassing && check.status != stored->value()->status)
+    const auto& measured = stored->value()->status;
+    const bool is_worse =
+        check.status != measured && check.status != model::kPassing && measured != model::kCritical;
+    if (is_worse && !can_confirm)
       return Status(
           Code::kUnavailable,
           "the leader cannot confirm a check's failure: no other server with agentless.enabled reaches it");

@@ -148,9 +148,10 @@ TEST_CASE("a leader that can confirm no failure discards no caller's status", "[
   }
   const std::string id = fleet.agent(fleet.leader).facts().node_id;  // it has handed over meanwhile
   REQUIRE(fleet.wait_for(fleet.agent(0).control().transfer_leadership(id, {})).ok());
-  fleet.world.run_for(20s);
+  fleet.world.run_for(500ms);
   REQUIRE(fleet.await_leader() == fleet.leader);
   CHECK_THAT(fleet.enrol_external(kHttpProbe), mentions("cannot confirm"));
+  fleet.world.run_for(20s);
   CHECK_THAT(env::TaskRegister::status(fleet.machine(fleet.leader), "agentless").message(),
              mentions("other servers lack"));
 }
