@@ -428,7 +428,9 @@ class WholeAgent final : public AgentStack {
     config_ = std::move(fresh);
     tls_.use(std::move(inputs->tls));
     use_tokens(*std::move(zone));
-    agent_->reconfigure(reloadable_agent_options(config_));
+    const agent::NodeAgent::Reloadable reloaded = reloadable_agent_options(config_);
+    agent_->reconfigure(reloaded);
+    if (components_.server != nullptr) components_.server->set_node_meta(reloaded.node_meta);
     if (cluster_checks_) cluster_checks_->set_discard_output(config_.discard_check_output);
     role_->on_reload();
     metrics_.set_filter(config_.telemetry.prefix_filter, config_.telemetry.filter_default);

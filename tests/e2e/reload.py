@@ -344,6 +344,11 @@ def node_meta_and_output(folder):
         put(agent, "/v1/agent/check/warn/c?note=again")
         check = get(agent, "/v1/agent/checks")["c"]
         expect("output after", (check["Status"], check["Output"]), ("warning", ""))
+        # As after an election, the leader then registers itself again.
+        agent.succeed("PUT", "/v1/snapshot", agent.succeed("GET", "/v1/snapshot").body)
+        for _ in range(40):
+            expect("metadata after a restore", get(agent, "/v1/catalog/node/n1")["Node"]["Meta"].get("rack"), "7")
+            time.sleep(0.05)
 
 
 def other_keys_wait(folder):

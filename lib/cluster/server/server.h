@@ -113,6 +113,8 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   /// @{
   /// Before start(), and with null before `checks` is destroyed.
   void set_checks(ServerChecks* checks) noexcept { checks_ = checks; }
+  /// After a reload: the metadata with which this server registers itself when it becomes the leader.
+  void set_node_meta(const model::Labels& meta) { node_meta_ = meta; }
   const state::Store& store() const noexcept { return machine_.store(); }
   /// Completes once store() has every write that was committed before. kUnavailable.
   Async<Unit> catch_up();
@@ -266,6 +268,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
 
   env::Env& env_;
   const ServerOptions options_;
+  model::Labels node_meta_ = options_.node.meta;
   RequestMetrics metrics_{options_.metrics};
   StateMachine machine_;
   ServerChecks* checks_ = nullptr;  ///< null without `agentless.enabled`
