@@ -48,14 +48,14 @@ constexpr std::size_t kMaxArchives = 4;
 constexpr std::size_t kMaxArchiveReaders = 64;
 
 /// The server itself in the catalog.
-model::RegisterCommand own_entry(const ServerOptions& options, const model::Labels& node_meta) {
+model::RegisterCommand own_entry(const ServerOptions& options) {
   model::RegisterCommand self;
   self.datacenter = options.datacenter;
   self.id = options.node.id;
   self.node = options.node.name;
   self.address = options.node.address;
   self.tagged_addresses = options.node.tagged_addresses;
-  self.node_meta = node_meta;
+  self.node_meta = options.node.meta;
   model::ServiceInstance& service = self.service.emplace();
   service.id = model::kConsulService;
   service.name = model::kConsulService;
@@ -83,7 +83,7 @@ Async<model::Outcome> hold_during(Async<model::Outcome> write, ServerChecks::Res
 
 /// A server that leads is well, and the first time that it does nobody else notes since when.
 void note_own_health(const ServerOptions& options, Chronicle& chronicle, Chronicle::Time now) {
-  const model::RegisterCommand self = own_entry(options, {});
+  const model::RegisterCommand self = own_entry(options);
   if (chronicle.changed_at(self.node, model::kSerfHealth)) return;
   state::Aftermath began;
   began.moved.push_back({nullptr, std::make_shared<const model::HealthCheck>(*self.check)});
@@ -286,7 +286,7 @@ void Server::lead(bool leads) {
   };
   leader_ = std::make_unique<Leader>(
       env_, machine_.store(),
-      Leader::Options{options_.config_entries, own_entry(options_, node_meta_), options_.ca_cluster_id,
+      Leader::Options{options_.config_entries, own_entry(options_), options_.ca_cluster_id,
                       options_.ca_config, options_.acl, log_->last_index(), cluster, options_.autopilot,
                       primary, options_.connect_enabled, options_.data_dir, peering_context(), options_.wan,
                       options_.metrics, options_.ca_provider, options_.proxies, options_.raft_log,

@@ -108,14 +108,19 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   }
   /// Valid as long as the server.
   model::ServerView view();
+  /// After a reload: the metadata with which this server registers itself as the leader. Threads: the loop's.
+  void set_node_meta(const model::Labels& meta) {
+    options_.node.meta = meta;
+    if (leader_) leader_->set_node_meta(meta);
+  }
 
   /// \name For ServerChecks. Threads: the loop's.
   /// @{
   /// Before start(), and with null before `checks` is destroyed.
   void set_checks(ServerChecks* checks) noexcept { checks_ = checks; }
-  /// After a reload: the metadata with which this server registers itself when it becomes the leader.
-  void set_node_meta(const model::Labels& meta) { node_meta_ = meta; }
   const state::Store& store() const noexcept { return machine_.store(); }
+  /// Null for a server that is alone.
+  Neighbours* neighbours() const noexcept { return options_.neighbours; }
   /// Completes once store() has every write that was committed before. kUnavailable.
   Async<Unit> catch_up();
   /// Logs a valid command, which is neither authorized nor forwarded.
@@ -267,8 +272,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   bool is_local(const std::string& datacenter) const;
 
   env::Env& env_;
-  const ServerOptions options_;
-  model::Labels node_meta_ = options_.node.meta;
+  ServerOptions options_;  ///< only `node.meta` changes
   RequestMetrics metrics_{options_.metrics};
   StateMachine machine_;
   ServerChecks* checks_ = nullptr;  ///< null without `agentless.enabled`

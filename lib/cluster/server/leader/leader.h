@@ -79,6 +79,8 @@ class Leader {
   /// Writes what the log lacks, registers the server itself, counts the time of all sessions and expiring
   /// keys anew, and goes on with what the last leader left.
   void begin();
+  /// For a registration of the server that is still being retried.
+  void set_node_meta(const model::Labels& meta) { options_.self.node_meta = meta; }
   /// Something has happened to a member of the datacenter's pool.
   void on_member(std::string_view name) {
     if (membership_) membership_->on_member(name);
@@ -126,7 +128,7 @@ class Leader {
   env::BackgroundTask session_task_{env_, "upkeep", "ending a session"};
   env::BackgroundTask tombstone_task_{env_, "upkeep", "removing tombstones"};
   const state::Store& state_;
-  const Options options_;
+  Options options_;
   const Propose propose_;
   base::Lifetime lifetime_;
   SessionTimers timers_;
