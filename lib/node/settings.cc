@@ -72,6 +72,7 @@ gossip::PoolAgent pool_agent(const Config& config, const std::string& node_id) {
   agent.bootstrap = config.dev_mode || config.bootstrap || config.bootstrap_expect == 1;
   agent.expect = config.bootstrap_expect > 1 ? static_cast<unsigned>(config.bootstrap_expect) : 0;
   agent.features = {{"fs", 1}, {"si", 1}};
+  if (config.agentless.enabled) agent.features[agentless::kGossipFeature] = 1;
   agent.acls = config.acl.enabled ? "1" : "0";
   return agent;
 }

@@ -17,6 +17,11 @@ ClusterChecks::ClusterChecks(env::Env& env, server::Server& server, Options opti
 
 ClusterChecks::~ClusterChecks() { server_.set_checks(nullptr); }
 
+void ClusterChecks::start() {
+  on_restore();
+  takeover_.emplace(env_, server_, options_.node_name);
+}
+
 Status ClusterChecks::health() const {
   const Status contact = coordinator_ ? coordinator_->health() : Status();
   return contact.ok() ? index_.health() : contact;
@@ -49,10 +54,9 @@ void ClusterChecks::lead(bool leads) {
   coordinator_.reset();
   if (!leads) return;
   index_.await_backlog();
-  coordinator_.emplace(env_, server_, index_, options_.policy,
-                       Coordinator::Options{options_.node_name, options_.datacenter,
-                                            prober_ ? prober_->plan().servers : std::vector<std::string>(),
-                                            options_.transfer_leadership});
+  coordinator_.emplace(
+      env_, server_, index_, options_.policy,
+      Coordinator::Options{options_.node_name, options_.datacenter, options_.transfer_leadership});
   if (prober_ && prober_->has_recent_plan())
     coordinator_->inherit(prober_->plan().pending, prober_->plan_received_at());
   index_.rescan();

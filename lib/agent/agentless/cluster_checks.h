@@ -6,6 +6,7 @@
 #include "lib/agent/agentless/check_index.h"
 #include "lib/agent/agentless/coordinator.h"
 #include "lib/agent/agentless/prober.h"
+#include "lib/agent/agentless/takeover.h"
 #include "lib/cluster/server/server_checks.h"
 
 namespace discovery::agentless {
@@ -27,7 +28,7 @@ class ClusterChecks final : private server::ServerChecks {
   ClusterChecks& operator=(const ClusterChecks&) = delete;
 
   /// After the server has started.
-  void start() { on_restore(); }
+  void start();
   Status health() const;
   /// Fails while this server would lose heartbeats, although it may still receive the log.
   Status readiness() const;
@@ -47,6 +48,7 @@ class ClusterChecks final : private server::ServerChecks {
   Options options_;
   CheckIndex index_;
   std::optional<Prober> prober_;            ///< from start() on
+  std::optional<Takeover> takeover_;        ///< likewise
   std::optional<Coordinator> coordinator_;  ///< while this server leads
 };
 

@@ -29,12 +29,6 @@ void Contact::advance(Duration now, bool expects_reports) {
   restored_at_ = now + kOutage;  // by then it has ended, or counts again
 }
 
-void Contact::note_report() noexcept {
-  heard_at_ = advanced_at_;
-  // During a rollout, the followers were silent because they lacked the setting.
-  if (!std::exchange(has_heard_, true)) outages_ = 0;
-}
-
 bool Contact::is_unreliable() const noexcept {
   return outages_ > kToleratedOutages && advanced_at_ < restored_at_ + kUnreliablePeriod;
 }

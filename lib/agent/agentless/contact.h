@@ -18,10 +18,10 @@ class Contact {
 
   explicit Contact(Duration now) : advanced_at_(now), heard_at_(now), balanced_at_(now) {}
 
-  /// `expects_reports`: the cluster has other voters.
+  /// `expects_reports`: see is_sole_checker().
   void advance(Duration now, bool expects_reports);
   /// A follower has reported, at the time of the last advance().
-  void note_report() noexcept;
+  void note_report() noexcept { heard_at_ = advanced_at_; }
 
   /// Heartbeats may be on their way, so no deadline may end now.
   bool is_interrupted() const noexcept { return deficit_ > Duration::zero(); }
@@ -33,7 +33,6 @@ class Contact {
  private:
   Duration advanced_at_, heard_at_, deficit_{}, restored_at_{};
   Duration balanced_at_;  ///< the last time without a deficit
-  bool has_heard_ = false;
   std::int64_t outages_ = 0;
 };
 

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "lib/agent/agentless/external_nodes.h"
+#include "lib/agent/agentless/voters.h"
 #include "lib/agent/local/local_state.h"
 #include "lib/foundation/base/deadline.h"
 #include "lib/foundation/codec/msgpack.h"
@@ -50,7 +51,6 @@ Coordinator::Coordinator(env::Env& env, server::Server& server, CheckIndex& inde
       transfer_(std::move(options.transfer)),
       roster_(std::move(options.name), env.random().next(), now()),
       contact_(now()),
-      known_peers_(options.peers.begin(), options.peers.end()),
       next_transfer_(now() + kMinTerm),
       timer_(env.make_timer()) {
   tick_in(Duration::zero());
@@ -109,10 +109,7 @@ Async<model::Outcome> Coordinator::carry_out(AgentlessChange change, const Call&
 }
 
 Result<Quota::Reservation> Coordinator::admit(model::Command& command) {
-  const auto can_confirm = [this] { return decides_alone_ || roster_.reporters() > 1; };
-  if (!can_confirm()) advance_roster();  // the first tick may not have run yet
-  Result<NodeWrites> writes =
-      complete_external_writes(server_.store().snapshot(), policy_, can_confirm(), command);
+  Result<NodeWrites> writes = complete_external_writes(server_.store().snapshot(), policy_, command);
   if (!writes.ok()) return writes.status();
   return quota_.reserve(*std::move(writes));
 }
@@ -225,18 +222,20 @@ void Coordinator::judge(const model::CheckObservation& observation, const std::s
   if (record == nullptr || entry == tracked_.end() || entry->second.defined != observation.defined) return;
   Judge& judge = entry->second.judge;
   if (record->value()->node != model::kAgentlessNode) note_dial(observation, reporter);
-  if (auto verdict = judge.take(observation, reporter, {*record->value(), roster_, now(), decides_alone_}))
+  if (auto verdict =
+          judge.take(observation, reporter, {*record->value(), roster_, now(), now() >= decides_alone_from_}))
     verdicts_[key] = *std::move(verdict);
   if (judge.is_pending(*record->value())) pending_.insert(key);
 }
 
 /// Nothing registers an external service again, so the time until its removal counts only while the settings
-/// let it be dialed.
+/// let all of its addresses be dialed.
 void Coordinator::note_dial(const model::CheckObservation& observation, const std::string& reporter) {
   const bool is_refused = observation.status == kRefusedStatus;
   if (is_refused && reporter != roster_.leader()) return;
   bool& was_dialed = tracked_.at(observation.key).was_dialed;
-  if (std::exchange(was_dialed, !is_refused) == is_refused) index_.invalidate(observation.key);
+  const bool is_dialed = !is_refused && !observation.is_partial;
+  if (std::exchange(was_dialed, is_dialed) != is_dialed) index_.invalidate(observation.key);
 }
 
 std::optional<Check> Coordinator::find_tracked(const std::string& key) const {
@@ -257,30 +256,21 @@ bool Coordinator::is_news(const std::string& key, const model::HealthCheck& reco
 
 void Coordinator::advance_roster() {
   roster_.advance(now(), server_.log().peer_addresses().size());
-  const bool is_alone = roster_.reporters() < 2;
-  const model::ClusterState* const cluster = is_alone ? server_.cluster() : nullptr;
-  decides_alone_ = is_alone && (cluster == nullptr || cluster->voters.size() < 2);
-  contact_.advance(now(), !decides_alone_);
+  const bool expects_reports = roster_.reporters() > 1 || !is_sole_checker(list_voters(server_));
+  // After a gap in this server's network, a follower without the setting may be the first to answer.
+  if (expects_reports) decides_alone_from_ = now() + Contact::kOutage;
+  contact_.advance(now(), expects_reports);
 }
 
 Status Coordinator::health() const {
   if (!contact_.is_unreliable()) return {};
-  return {Code::kUnavailable,
-          "other servers lack agentless.enabled or do not reach the leader reliably, so checks fail late or "
-          "never"};
+  return {Code::kUnavailable, "other servers do not reach the leader reliably, so checks fail late or never"};
 }
 
-/// Only to a live voter with the setting, and only if those form a quorum without this server.
 void Coordinator::hand_over() {
-  const model::ClusterState* const cluster = now() >= next_transfer_ ? server_.cluster() : nullptr;
-  if (cluster == nullptr) return;
-  std::vector<std::string> ids;
-  for (const model::ClusterServer& server : cluster->servers) {
-    const bool is_live = server.log.last_contact.value_or(Duration::max()) < Roster::kGone;
-    const bool has_setting = known_peers_.contains(server.name) || roster_.has_heard(server.name);
-    if (server.votes && !server.leads && is_live && has_setting) ids.push_back(server.id);
-  }
-  if (ids.size() <= cluster->voters.size() / 2) return;
+  if (now() < next_transfer_) return;
+  const std::vector<std::string> ids = find_successors(list_voters(server_));
+  if (ids.empty()) return;
   next_transfer_ = now() + kTransferRetry;
   const std::string& id = ids[env_.random().next() % ids.size()];
   env::log_event(env_.log(), Level::kWarn, "agent.agentless",

@@ -33,7 +33,6 @@ class Coordinator {
 
   struct Options {
     std::string name, datacenter;
-    std::vector<std::string> peers;  ///< the servers that are known to have the setting
     Transfer transfer;
   };
 
@@ -57,7 +56,7 @@ class Coordinator {
     Judge judge{};
     Duration written_at{};
     bool extended = false;    ///< its TTL has had its grace since the last heartbeat
-    bool was_dialed = false;  ///< its latest result was no refusal
+    bool was_dialed = false;  ///< the settings did not restrict its latest probe
   };
 
   Async<model::Outcome> register_checks(model::AgentlessChange change, const Call& call);
@@ -89,9 +88,8 @@ class Coordinator {
   const Transfer transfer_;
   Roster roster_;
   Contact contact_;
-  const std::set<std::string> known_peers_;
   Duration next_transfer_;
-  bool decides_alone_ = false;  ///< this is the only voter, and no other server reports
+  Duration decides_alone_from_{};  ///< then one server's result fails a check
   std::unordered_map<std::string, Tracked> tracked_;
   std::set<std::string> pending_;  ///< keys; list_pending() removes the outdated ones
   health::Deadlines expiry_, reaping_;

@@ -19,6 +19,9 @@
 
 namespace discovery::agentless {
 
+/// The gossip feature of servers with `agentless.enabled`.
+inline constexpr const char* kGossipFeature = "al";
+
 /// The status of an observation whose target is outside the reporter's networks.
 inline constexpr std::string_view kRefusedStatus = "refused";
 

@@ -7,7 +7,6 @@
 #include "lib/agent/agentless/judge.h"
 #include "lib/agent/agentless/roster.h"
 #include "lib/foundation/codec/msgpack.h"
-#include "lib/net/dial/refusal.h"
 
 namespace discovery::agentless {
 namespace {
@@ -98,12 +97,19 @@ void Prober::on_confirmation(const health::Report& result) {
 
 void Prober::observe(const health::Report& result, const Definition& definition, bool confirms) {
   if (unsent_.empty() && !reporting_) report_in(kBatchDelay);
-  const bool is_refused = result.seen.health == health::Health::kCritical && result.seen.code == 0 &&
-                          (policy_.allowed_networks.empty() ||
-                           result.seen.output.find(health::kDialRefusal) != std::string::npos);
-  enqueue({{result.check_id, definition.defined,
+  const bool fails = result.seen.health == health::Health::kCritical;
+  const bool is_refused =
+      fails && (policy_.allowed_networks.empty() || result.seen.refused == health::Refused::kAll);
+  const bool is_partial = fails && result.seen.refused == health::Refused::kSome;
+  if (is_partial) result.seen.output += " (addresses outside the allowed networks were not tried)";
+  enqueue({{result.check_id,
+            definition.defined,
             std::string(is_refused ? kRefusedStatus : health::to_string(result.seen.health)),
-            policy_.discard_output ? std::string() : std::move(result.seen.output), confirms, result.latency},
+            policy_.discard_output ? std::string() : std::move(result.seen.output),
+            confirms,
+            result.latency,
+            {},
+            is_partial},
            env_.clock().monotonic(),
            definition.record});
 }

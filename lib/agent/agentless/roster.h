@@ -47,7 +47,6 @@ class Roster {
     return at < servers_.at(server).absent_until;
   }
   Duration began() const noexcept { return began_; }
-  bool has_heard(const std::string& server) const { return heard_.contains(server); }
   std::size_t reporters() const noexcept { return servers_.size(); }
   /// Asks a server that has not `answered` to run the check, and returns its name. Empty if there is none.
   std::string request_confirmation(const std::string& key, const model::HealthCheck& check,

@@ -34,8 +34,9 @@ std::string_view to_string(Health health);
 /// What a probe has seen.
 struct ProbeResult {
   Health health = Health::kCritical;
-  int code = 0;        ///< HTTP status or exit code; 0 where there is none
-  std::string output;  ///< for people; no longer than the check's limit, but for a note
+  int code = 0;                      ///< HTTP status or exit code; 0 where there is none
+  std::string output;                ///< for people; no longer than the check's limit, but for a note
+  Refused refused = Refused::kNone;  ///< the most of any host that it dialed
 };
 
 /// One check's probe. It holds little while it does not run, since there may be thousands.

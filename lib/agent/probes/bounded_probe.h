@@ -33,6 +33,7 @@ class BoundedProbe : public Probe {
   void start(Done done) final {
     done_ = std::move(done);
     deadline_ = now() + timeout_;
+    refused_ = Refused::kNone;
     run();
   }
 
@@ -48,10 +49,13 @@ class BoundedProbe : public Probe {
   Duration timeout() const noexcept { return timeout_; }
   /// Of the time that this run has.
   Duration left() const { return std::max(deadline_ - now(), Duration(1)); }
+  /// For the dialer; end() adds it to the result.
+  Refused* refused() noexcept { return &refused_; }
 
   void end(ProbeResult result) {
     const auto timer = std::move(timer_);
     auto done = std::move(done_);
+    result.refused = refused_;
     rest();
     done(std::move(result));  // may destroy this
   }
@@ -70,6 +74,7 @@ class BoundedProbe : public Probe {
   ProbeWorld& world_;
   const Duration timeout_;
   Duration deadline_{};
+  Refused refused_ = Refused::kNone;
   Done done_;
   std::unique_ptr<env::Timer> timer_;
 };

@@ -66,6 +66,7 @@ void Http2Probe::run() {
     return fail_soon(not_connected(Step::kDial, why));
   }
   Route route{target->first, target->second, tls_, tls_skip_verify_, tls_server_name_, http2::kProtocol};
+  route.refused = refused();
   if (uses_proxy()) {
     auto proxy = http1::select_proxy(world().proxies, true, route.host, route.port);
     if (!proxy.ok()) return fail_soon(not_connected(Step::kDial, proxy.status()));

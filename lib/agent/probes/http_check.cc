@@ -209,6 +209,7 @@ class HttpRun {
   }
 
   void dial(Route route) {
+    route.refused = &refused_;
     const Extras* extras = target_.extras.get();
     if (extras != nullptr) {
       route.tls_skip_verify = extras->tls_skip_verify;
@@ -289,6 +290,7 @@ class HttpRun {
   }
 
   void end(ProbeResult result) {
+    result.refused = refused_;
     auto done = std::move(done_);
     const auto self = std::move(owner_);
     done(std::move(result));  // may destroy the owner
@@ -300,6 +302,7 @@ class HttpRun {
   Done done_;
   std::unique_ptr<Hop> hop_;  // null: the prepared request of target_
   int redirects_ = 0;
+  Refused refused_ = Refused::kNone;
   Retained retained_;
   std::unique_ptr<env::Timer> timer_;
   std::unique_ptr<Opening> opening_;

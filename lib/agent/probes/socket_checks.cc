@@ -28,6 +28,7 @@ class TcpProbe final : public BoundedProbe {
     const auto target = split_host_service(target_.view(), "tcp");
     if (!target.ok()) return fail_soon("dial tcp: " + std::string(target.status().message()));
     Route route{target->first, target->second, tls_, tls_skip_verify_, tls_server_name_.str()};
+    route.refused = refused();
     opening_ = open_target(
         world(), std::move(route), timeout(), [this](const Result<std::unique_ptr<env::Stream>>& stream) {
           if (!stream.ok()) return fail(std::string(stream.status().message()));
@@ -67,12 +68,14 @@ class UdpProbe final : public BoundedProbe {
     // Silence has no words: neither has Consul's, which then waits on for ever.
     end_after(timeout(), {Health::kCritical, 0, {}});
     finding_ = world().dialer.find(
-        target->first, timeout(), [this, port = target->second](const Result<Dialer::Addresses>& addresses) {
+        target->first, timeout(),
+        [this, port = target->second](const Result<Dialer::Addresses>& addresses) {
           if (!addresses.ok()) return fail_soon("dial udp: " + std::string(addresses.status().message()));
           // Only one address is tried, and the system may list ::1 first for "localhost".
           const bool local = std::count(addresses->begin(), addresses->end(), "127.0.0.1") > 0;
           ask({local ? "127.0.0.1" : addresses->front(), port});
-        });
+        },
+        refused());
   }
 
   void ask(const env::Endpoint& target) {

@@ -382,9 +382,11 @@ void SimEnv::resolve(const std::string& name, UniqueFunction<void(Result<std::ve
   } else if (name == "localhost") {
     found = std::vector<std::string>{"127.0.0.1"};
   }
+  std::vector<std::string> addresses;
   for (const auto& machine : world_.machines_) {
-    if (machine->name() == name) found = std::vector<std::string>{machine->address()};
+    if (machine->name() == name) addresses.push_back(machine->address());
   }
+  if (!addresses.empty()) found = std::move(addresses);
   post([found = std::move(found), done = std::move(done)]() mutable { done(std::move(found)); });
 }
 

@@ -45,9 +45,10 @@ struct CheckObservation {
   std::string key{};  ///< in the state's table of checks
   Index defined = 0;  ///< identifies the definition that ran
   std::string status{}, output{};
-  bool confirms = false;  ///< the leader has requested this probe
-  Duration age{};         ///< since the probe began
-  Duration waited{};      ///< since it ended
+  bool confirms = false;    ///< the leader has requested this probe
+  Duration age{};           ///< since the probe began
+  Duration waited{};        ///< since it ended
+  bool is_partial = false;  ///< it failed, and some of the target's addresses were not allowed
 };
 template <class Archive, codec::Described<CheckObservation> R>
 void describe(Archive& archive, R& observation) {
@@ -58,6 +59,7 @@ void describe(Archive& archive, R& observation) {
   archive.field("Confirms", observation.confirms);
   archive.duration("Age", observation.age);
   archive.duration("Waited", observation.waited);
+  archive.field("Partial", observation.is_partial);
 }
 
 /// What each server sends the leader several times a second.

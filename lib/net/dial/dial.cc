@@ -6,7 +6,6 @@
 
 #include "lib/foundation/env/dial_failure.h"
 #include "lib/foundation/env/env.h"
-#include "lib/net/dial/refusal.h"
 
 namespace discovery::health {
 namespace {
@@ -22,24 +21,24 @@ bool is_address(const std::string& host) {
 /// Waits for the addresses of a name.
 class Dialer::Finding final : public Attempt {
  public:
-  Finding(Dialer& dialer, Duration timeout, Found found)
-      : timer_(dialer.env_.make_timer()), found_(std::move(found)) {
+  Finding(Dialer& dialer, Duration timeout, Found found, Refused* refused)
+      : timer_(dialer.env_.make_timer()), found_(std::move(found)), refused_(refused) {
     // A lookup takes as long as it takes; the wait for it is bounded.
-    timer_->start(timeout, [this] { end(Status(Code::kDeadlineExceeded, "lookup: i/o timeout")); });
+    timer_->start(timeout, [this] { end({Status(Code::kDeadlineExceeded, "lookup: i/o timeout")}); });
   }
 
-  Found callback() { return lifetime_.guard(std::bind_front(&Finding::end, this)); }
+  Waiter callback() { return lifetime_.guard(std::bind_front(&Finding::end, this)); }
 
-  void end(const Result<Addresses>& addresses) {
+  void end(const Lookup& lookup) {
     if (!found_) return;
     timer_->cancel();
-    auto found = std::move(found_);
-    found(addresses);  // may destroy this
+    deliver(lookup, std::move(found_), refused_);  // may destroy this
   }
 
  private:
   const std::unique_ptr<env::Timer> timer_;
   Found found_;
+  Refused* const refused_;
   base::Lifetime lifetime_;
 };
 
@@ -48,9 +47,10 @@ class Dialer::Dialing final : public Attempt {
   Dialing(Dialer& dialer, std::uint16_t port, Duration timeout, Done done)
       : env_(dialer.env_), port_(port), deadline_(now() + timeout), done_(std::move(done)) {}
 
-  void start(Dialer& dialer, const std::string& host) {
-    finding_ = dialer.find(host, deadline_ - now(),
-                           [this](const Result<Addresses>& addresses) { connect_to(addresses); });
+  void start(Dialer& dialer, const std::string& host, Refused* refused) {
+    finding_ = dialer.find(
+        host, deadline_ - now(), [this](const Result<Addresses>& addresses) { connect_to(addresses); },
+        refused);
   }
 
  private:
@@ -100,22 +100,23 @@ class Dialer::Dialing final : public Attempt {
 };
 
 std::unique_ptr<Dialer::Attempt> Dialer::dial(const std::string& host, std::uint16_t port, Duration timeout,
-                                              Done done) {
+                                              Done done, Refused* refused) {
   auto dialing = std::make_unique<Dialing>(*this, port, timeout, std::move(done));
-  dialing->start(*this, host);
+  dialing->start(*this, host, refused);
   return dialing;
 }
 
-std::unique_ptr<Dialer::Attempt> Dialer::find(const std::string& host, Duration timeout, Found found) {
+std::unique_ptr<Dialer::Attempt> Dialer::find(const std::string& host, Duration timeout, Found found,
+                                              Refused* refused) {
   if (is_address(host)) {
-    const Result<Addresses> addresses = keep_allowed(host, {host});
-    if (addresses.ok()) {
-      found(addresses);
+    const Lookup lookup = keep_allowed(host, Addresses{host});
+    if (lookup.addresses.ok()) {
+      found(lookup.addresses);
       return nullptr;
     }
     // Callers expect no failure inside this call.
-    auto refusing = std::make_unique<Finding>(*this, timeout, std::move(found));
-    env_.post([refuse = refusing->callback(), why = addresses.status()]() mutable { refuse(why); });
+    auto refusing = std::make_unique<Finding>(*this, timeout, std::move(found), refused);
+    env_.post([refuse = refusing->callback(), lookup]() mutable { refuse(lookup); });
     return refusing;
   }
   const Duration now = env_.clock().monotonic();
@@ -126,11 +127,11 @@ std::unique_ptr<Dialer::Attempt> Dialer::find(const std::string& host, Duration 
   }
   const auto [entry, added] = names_.try_emplace(host);
   Name& name = entry->second;
-  if (!added && name.until > now && name.addresses.ok()) {
-    found(name.addresses);
+  if (!added && name.until > now && name.latest.addresses.ok()) {
+    deliver(name.latest, std::move(found), refused);
     return nullptr;
   }
-  auto finding = std::make_unique<Finding>(*this, timeout, std::move(found));
+  auto finding = std::make_unique<Finding>(*this, timeout, std::move(found), refused);
   const bool under_way = !added && name.until == Duration::zero();
   name.until = Duration::zero();
   name.waiting.push_back(finding->callback());
@@ -138,14 +139,20 @@ std::unique_ptr<Dialer::Attempt> Dialer::find(const std::string& host, Duration 
   return finding;
 }
 
-Result<Dialer::Addresses> Dialer::keep_allowed(const std::string& host, Addresses addresses) const {
-  if (!allowed_) return addresses;
-  std::erase_if(addresses, [this](const std::string& address) {
+void Dialer::deliver(const Lookup& lookup, Found found, Refused* refused) {
+  if (refused != nullptr) *refused = std::max(*refused, lookup.refused);
+  found(lookup.addresses);
+}
+
+Dialer::Lookup Dialer::keep_allowed(const std::string& host, Result<Addresses> addresses) const {
+  if (!allowed_ || !addresses.ok()) return {std::move(addresses)};
+  const std::size_t dropped = std::erase_if(*addresses, [this](const std::string& address) {
     return std::ranges::none_of(*allowed_,
                                 [&](const base::Cidr& network) { return network.contains(address); });
   });
-  if (addresses.empty()) return Status(Code::kPermissionDenied, host + std::string(kDialRefusal));
-  return addresses;
+  if (addresses->empty())
+    return {Status(Code::kPermissionDenied, host + " is not in the allowed networks"), Refused::kAll};
+  return {std::move(addresses), dropped > 0 ? Refused::kSome : Refused::kNone};
 }
 
 void Dialer::look_up(const std::string& host) {
@@ -153,12 +160,12 @@ void Dialer::look_up(const std::string& host) {
     if (addresses.ok() && addresses->empty()) {
       addresses = Status(Code::kNotFound, "lookup " + host + ": no such host");
     }
-    if (addresses.ok()) addresses = keep_allowed(host, *addresses);
+    const Lookup lookup = keep_allowed(host, std::move(addresses));
     Name& name = names_[host];
     auto waiting = std::exchange(name.waiting, {});
     name.until = env_.clock().monotonic() + kNameLifetime;
-    name.addresses = addresses;
-    for (Found& found : waiting) found(addresses);
+    name.latest = lookup;
+    for (Waiter& waiter : waiting) waiter(lookup);
   }));
 }
 

@@ -19,6 +19,9 @@
 
 namespace discovery::health {
 
+/// How many of a host's addresses are outside a Dialer's networks.
+enum class Refused : std::uint8_t { kNone, kSome, kAll };
+
 /// Connects to hosts by name or address, for all checks of one agent. The addresses of a name are kept for
 /// kNameLifetime, so that many checks of one host cost one lookup.
 ///
@@ -46,24 +49,32 @@ class Dialer {
 
   /// Tries the addresses of `host` one after another, all within `timeout`. Errors are kUnavailable and
   /// kDeadlineExceeded, with the text that Go has for them ("dial tcp 127.0.0.1:1: connect: connection
-  /// refused").
+  /// refused"). For `refused`, see find().
   [[nodiscard]] std::unique_ptr<Attempt> dial(const std::string& host, std::uint16_t port, Duration timeout,
-                                              Done done);
+                                              Done done, Refused* refused = nullptr);
 
   /// Finds the addresses of `host`, at least one. What needs no lookup is handed to `found` inside this call,
   /// which returns null then. Errors have the texts of Go ("lookup db: no such host").
-  [[nodiscard]] std::unique_ptr<Attempt> find(const std::string& host, Duration timeout, Found found);
+  /// `*refused`, which outlives the attempt, is raised before `found` is called, and never lowered.
+  [[nodiscard]] std::unique_ptr<Attempt> find(const std::string& host, Duration timeout, Found found,
+                                              Refused* refused = nullptr);
 
  private:
   class Dialing;
   class Finding;
-  struct Name {
+  struct Lookup {
     Result<Addresses> addresses = Addresses{};
+    Refused refused = Refused::kNone;
+  };
+  using Waiter = UniqueFunction<void(const Lookup&)>;
+  struct Name {
+    Lookup latest;
     Duration until{};  // when the addresses are too old; zero while they are looked up
-    std::vector<Found> waiting;
+    std::vector<Waiter> waiting;
   };
 
-  Result<Addresses> keep_allowed(const std::string& host, Addresses addresses) const;
+  static void deliver(const Lookup& lookup, Found found, Refused* refused);
+  Lookup keep_allowed(const std::string& host, Result<Addresses> addresses) const;
   void look_up(const std::string& host);
 
   env::Env& env_;

@@ -42,7 +42,7 @@ Opening::Opening(env::Env& env, Dialer& dialer, std::shared_ptr<const tls::Conte
       done_(std::move(done)),
       attempt_(dialer.dial(route_.proxy ? route_.proxy->host : route_.host,
                            route_.proxy ? route_.proxy->port : route_.port, timeout,
-                           then(&Opening::on_dialed))) {}
+                           then(&Opening::on_dialed), route_.refused)) {}
 
 Opening::Done Opening::then(Step next) {
   return [this, next](Result<std::unique_ptr<env::Stream>> stream) {

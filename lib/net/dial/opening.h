@@ -24,6 +24,7 @@ struct Route {
   std::string_view protocol{};    ///< tls::Server::protocol
   /// With `tls` or a `protocol`, a tunnel is opened through it. Otherwise the stream ends at the proxy.
   std::optional<http1::Proxy> proxy{};
+  Refused* refused = nullptr;  ///< see Dialer::find()
 };
 
 /// A connection that is being made: TCP, then a proxy's tunnel (RFC 9110, section 9.3.6) and TLS if the route

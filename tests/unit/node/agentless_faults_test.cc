@@ -97,6 +97,24 @@ TEST_CASE("an external service is removed only if the servers may dial it", "[no
   CHECK(fleet.becomes("", 30s));
 }
 
+TEST_CASE("an external service is not removed while an address of its name is refused", "[node][agentless]") {
+  AgentlessFleet fleet;
+  const std::string target =
+      GENERATE(R"("HTTP": "http://vault/")", R"("TCP": "vault:80")", R"("UDP": "vault:80")",
+               R"("GRPC": "vault:80")", R"("H2PING": "vault:80")");
+  const bool times_out = GENERATE(false, true);
+  CAPTURE(target, times_out);
+  env::SimEnv& dead = fleet.world.add_env("vault", "10.1.0.2");
+  for (std::size_t at = 0; times_out && at < fleet.size(); ++at) fleet.world.block(fleet.machine(at), dead);
+  REQUIRE(fleet.enrol_external(
+              target + R"(, "Interval": "5s", "Timeout": "2s", "DeregisterCriticalServiceAfter": "1m")") ==
+          "200 true");
+  fleet.world.run_for(90s);
+  CHECK(fleet.health() == "c");
+  CHECK_THAT(fleet.read(0, "health/node/db"), mentions("outside the allowed networks were not tried"));
+  CHECK(fleet.forbidden.server.counters().accepted == 0U);
+}
+
 TEST_CASE("an external check is critical until one server may dial it", "[node][agentless]") {
   AgentlessFleet fleet;
   REQUIRE(fleet.enrol_external(kHttpProbe) == "200 true");
@@ -130,30 +148,6 @@ TEST_CASE("the status of an external script belongs to its writer", "[node][agen
   fleet.world.run_for(10s);
   CHECK(fleet.health() == "p");
   CHECK(fleet.read(0, "agent/checking-server?node=db&check=c") == "200 \"\"");
-}
-
-TEST_CASE("a leader that can confirm no failure discards no caller's status", "[node][agentless]") {
-  AgentlessFleet fleet;
-  REQUIRE(fleet.enrol_external(kHttpProbe) == "200 true");
-  REQUIRE(fleet.becomes("p", 6s));
-  REQUIRE_THAT(fleet.write(0, "txn",
-                           R"([{"Check": {"Verb": "set", "Check": {"Node": "db", "CheckID": "refused", )"
-                           R"("Definition": {"TCP": "10.2.0.1:80"}}}}])"),
-               StartsWith("200"));
-  for (const std::size_t at : {fleet.follower, (fleet.follower + 1) % 3}) {
-    fleet.crash(at);
-    fleet.config_of(at).agentless = {};
-    fleet.restart(at);
-    fleet.world.run_for(20s);
-  }
-  const std::string id = fleet.agent(fleet.leader).facts().node_id;  // it has handed over meanwhile
-  REQUIRE(fleet.wait_for(fleet.agent(0).control().transfer_leadership(id, {})).ok());
-  fleet.world.run_for(500ms);
-  REQUIRE(fleet.await_leader() == fleet.leader);
-  CHECK_THAT(fleet.enrol_external(kHttpProbe), mentions("cannot confirm"));
-  fleet.world.run_for(20s);
-  CHECK_THAT(env::TaskRegister::status(fleet.machine(fleet.leader), "agentless").message(),
-             mentions("other servers lack"));
 }
 
 TEST_CASE("a catalog write earns no quota from an agentless check", "[node][agentless]") {
@@ -197,11 +191,9 @@ TEST_CASE("the leader's settings overrule those of followers", "[node][agentless
     fleet.world.run_for(5s);
   }
   fleet.world.run_for(30s);
-  const std::size_t leader = fleet.await_leader();
-  if (followers_report) REQUIRE(leader == fleet.leader);
-  // A leader that hears no other server cannot tell whether heartbeats reach it.
-  CHECK(fleet.health() == (followers_report ? "c" : "p") + std::string(AgentlessFleet::kMany, 'p'));
-  CHECK(env::TaskRegister::status(fleet.machine(leader), "agentless").ok() == followers_report);
+  REQUIRE(fleet.await_leader() == fleet.leader);
+  CHECK(fleet.health() == "c" + std::string(AgentlessFleet::kMany, 'p'));
+  CHECK(env::TaskRegister::status(fleet.machine(fleet.leader), "agentless").ok());
 }
 
 TEST_CASE("a follower's refusal does not confirm a failure", "[node][agentless]") {

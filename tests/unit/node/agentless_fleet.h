@@ -110,6 +110,13 @@ struct AgentlessFleet : Fleet {
     REQUIRE(becomes(std::string(kMany, 'p'), limit));
   }
 
+  void restart_with_setting(std::size_t at, bool enabled) {
+    crash(at);
+    config_of(at).agentless.enabled = enabled;
+    restart(at);
+    world.run_for(20s);
+  }
+
   static constexpr std::size_t kMany = 18;
   CheckTarget target{world, "app", "10.1.0.1"}, forbidden{world, "vault", "10.2.0.1"};
   std::size_t leader = 0, follower = 0;

@@ -83,29 +83,6 @@ TEST_CASE("servers share the probes, and log nothing while nothing changes", "[n
   CHECK(fleet.becomes(std::string(AgentlessFleet::kMany + 1, 'c'), 6500ms));
 }
 
-TEST_CASE("the setting is rolled out as the guide describes", "[node][agentless]") {
-  AgentlessFleet fleet([](agent::Config& config) { config.agentless.enabled = false; });
-  const auto enable = [&](std::size_t at) {
-    fleet.crash(at);
-    fleet.config_of(at).agentless.enabled = true;
-    fleet.restart(at);
-    fleet.world.run_for(20s);
-  };
-  enable(fleet.follower);
-  const std::string node = fleet.read(0, "catalog/node/" + fleet.machine(fleet.follower).name());
-  const std::string id = node.substr(node.find(R"("ID":")") + 6, 36);
-  REQUIRE_THAT(*fleet.wait_for(fleet.send(0, "POST", "operator/raft/transfer-leader?id=" + id)),
-               StartsWith("200"));
-  REQUIRE(fleet.enrol("a", kHttpProbe) == "200 ");
-  fleet.world.run_for(1min);
-  for (const std::size_t at : {fleet.leader, (fleet.follower + 1) % 3}) {
-    enable(at);
-    CHECK(fleet.health() == "p");
-    CHECK(fleet.await_leader() == fleet.follower);
-  }
-  CHECK(env::TaskRegister::status(fleet.machine(fleet.follower), "agentless").ok());
-}
-
 TEST_CASE("a session ends with the agentless check that it depends on", "[node][agentless]") {
   AgentlessFleet fleet;
   REQUIRE(fleet.enrol("a", kPassingTtl) == "200 ");
@@ -368,6 +345,10 @@ TEST_CASE("without the setting, servers keep their services and run no external 
   fleet.restart(fleet.follower);
   fleet.world.run_for(5s);
   CHECK(fleet.write(fleet.follower, "agent/check/pass/service:a") == "200 ");
+  // The follower has just taken over, so it waits before it does so again.
+  REQUIRE(fleet.eventually([&] { return fleet.leader_of(0) == fleet.follower; }));
+  REQUIRE(fleet.wait_for(fleet.agent(0).control().transfer_leadership({}, {})).ok());
+  fleet.world.run_for(500ms);
   CHECK_THAT(fleet.enrol("b", kPassingTtl), mentions("500 agentless.enabled is not set on the leader"));
   CHECK_THAT(fleet.write(fleet.follower, "session/create", R"({"TTL": "10s", "NodeChecks": []})"),
              StartsWith("200"));

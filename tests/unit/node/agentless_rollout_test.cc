@@ -1,0 +1,100 @@
+// Clusters in which only some servers have agentless.enabled.
+
+#include <catch2/catch.hpp>
+
+#include "lib/foundation/env/background_task.h"
+#include "tests/unit/node/agentless_fleet.h"
+
+namespace discovery::node {
+namespace {
+
+struct RolloutFleet : AgentlessFleet {
+  /// Only `follower` has the setting.
+  RolloutFleet()
+      : AgentlessFleet([](agent::Config& config) {
+          config.agentless.enabled = false;
+          config.acl = {.enabled = true, .default_policy = "deny"};
+          config.acl.tokens.initial_management = "root";
+        }) {
+    token = "root";
+    restart_with_setting(follower, true);
+  }
+
+  void check_detects_failures() {
+    target.status = 200;
+    REQUIRE(enrol("probe", kHttpProbe) == "200 ");
+    REQUIRE(enrol("ttl", kPassingTtl) == "200 ");
+    REQUIRE(write(follower, "agent/check/pass/service:ttl") == "200 ");
+    CHECK(eventually([&] { return health(follower) == "pp"; }, 7s));
+    target.status = 500;
+    CHECK(eventually([&] { return health(follower) == "cc"; }, 15s));
+  }
+  Status transfer_to(std::size_t at) {
+    return wait_for(agent(at).control().transfer_leadership(agent(at).facts().node_id, {.token = token}))
+        .status();
+  }
+
+  const std::size_t third = (follower + 1) % 3;
+};
+
+TEST_CASE("checks work at every step of a rollout", "[node][agentless]") {
+  RolloutFleet fleet;
+  fleet.check_detects_failures();
+  for (const std::size_t at : {fleet.leader, fleet.third}) {
+    fleet.restart_with_setting(at, true);
+    fleet.check_detects_failures();
+    CHECK(fleet.await_leader() == fleet.follower);
+    CHECK(env::TaskRegister::status(fleet.machine(fleet.follower), "agentless").ok());
+  }
+}
+
+TEST_CASE("checks go on when one of two servers with the setting fails", "[node][agentless]") {
+  RolloutFleet fleet;
+  fleet.restart_with_setting(fleet.third, true);
+  if (GENERATE(false, true)) REQUIRE(fleet.transfer_to(fleet.third).ok());
+  fleet.crash(fleet.third);
+  fleet.world.run_for(15s);
+  fleet.check_detects_failures();
+}
+
+TEST_CASE("a server that keeps losing leadership asks for it less often", "[node][agentless]") {
+  RolloutFleet fleet;
+  const auto leads = [&] { return fleet.leader_of(fleet.follower) == fleet.follower; };
+  int takeovers = 0;
+  for (const Duration end = fleet.world.now() + 2min; fleet.world.now() < end; ++takeovers) {
+    REQUIRE(fleet.transfer_to(fleet.third).ok());
+    REQUIRE(fleet.eventually(leads, takeovers == 0 ? 3s : 125s));
+  }
+  CHECK(takeovers <= 6);
+  fleet.world.run_for(5min);
+  for (const Duration limit : {3s, 7s}) {
+    REQUIRE(fleet.transfer_to(fleet.third).ok());
+    CHECK(fleet.eventually(leads, limit));
+  }
+}
+
+TEST_CASE("the only server with the setting fails no check by being cut off", "[node][agentless]") {
+  RolloutFleet fleet;
+  REQUIRE(fleet.enrol("a", kPassingTtl) == "200 ");
+  fleet.isolate(fleet.follower);
+  fleet.world.run_for(30s);
+  fleet.isolate(fleet.follower, false);
+  REQUIRE(fleet.eventually([&] { return fleet.leader_of(fleet.third) == fleet.follower; }, 1min));
+  CHECK_FALSE(fleet.becomes("c", 8s));
+  CHECK(fleet.becomes("c", 10s));
+}
+
+TEST_CASE("a new leader accepts a repeated external registration", "[node][agentless]") {
+  AgentlessFleet fleet;
+  REQUIRE(fleet.enrol_external(kHttpProbe) == "200 true");
+  REQUIRE(fleet.becomes("p", 6s));
+  REQUIRE(fleet
+              .wait_for(fleet.agent(0).control().transfer_leadership(
+                  fleet.agent(fleet.follower).facts().node_id, {}))
+              .ok());
+  CHECK(fleet.enrol_external(kHttpProbe) == "200 true");
+  CHECK(fleet.health() == "p");
+}
+
+}  // namespace
+}  // namespace discovery::node
