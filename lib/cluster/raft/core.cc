@@ -137,7 +137,14 @@ void Core::written(Time now) {
   full_until_ = {};
   const Writing done = *std::exchange(writing_, std::nullopt);
   durable_ = std::max(durable_, done.last);
-  safe_promises_ = done.promises;
+  const bool has_promised_more = std::exchange(safe_promises_, done.promises) != done.promises;
+  // A vote leaves only now, and the other disks may be as slow. Otherwise no election would end in time.
+  const Duration timeout = options_.election_timeout;
+  if (const Duration took = now_ - done.began;
+      has_promised_more && leader_.empty() && !hard_.voted_for.empty() && took > timeout / 10) {
+    const Duration wait = timeout + std::min(took, 8 * timeout);
+    election_at_ = std::max(election_at_, now_ + wait + up_to(wait));
+  }
   if (done.snapshot) snapshot_ = done.snapshot->mark;
   if (staged_) staged_->durable = std::max(staged_->durable, done.staged_last);
   finish_recovery();
@@ -228,7 +235,9 @@ void Core::receive(Time now, Message message) {
 void Core::wake(Time now) {
   now_ = std::max(now_, now);
   if (role_ != Role::kLeader) {
-    if (now_ >= election_at_) campaign();
+    if (now_ < election_at_) return;
+    if (role_ != Role::kCandidate || is_promise_safe() || disk_full()) return campaign();
+    election_at_ = now_ + options_.election_timeout;  // its vote requests still wait for the disk
     return;
   }
   if (now_ >= heartbeat_at_) tend();

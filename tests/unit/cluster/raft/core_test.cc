@@ -93,6 +93,28 @@ TEST_CASE_METHOD(ScriptedCore, "Slow followers do not excuse a leader's stalled 
   CHECK(core->transferring());
 }
 
+TEST_CASE_METHOD(ScriptedCore, "A candidate with a slow disk waits for equally slow voters", "[raft][core]") {
+  const Duration timeout = core->options().election_timeout;
+  const Duration sync = GENERATE(1, 3, 8) * timeout;
+  const auto wait = [&](Duration time) {
+    for (const Time end = now + time; now < end; core->wake(now)) now += timeout / 10;
+  };
+  next_timeout();
+  core->receive(now, {"b", id, core->term() + 1, {}, VoteReply{.pre_vote = true, .granted = true}});
+  disk.write(core->take().write.value());
+  wait(sync);
+  core->written(now);
+  wait(sync);
+  SECTION("and wins") {
+    receive("b", core->term(), VoteReply{.granted = true});
+    CHECK(core->role() == Role::kLeader);
+  }
+  SECTION("but not for ever") {
+    wait(20 * timeout);
+    CHECK(core->role() == Role::kPreCandidate);
+  }
+}
+
 TEST_CASE_METHOD(ScriptedCore, "A vote from an earlier election does not count", "[raft][core]") {
   become_candidate();
   become_candidate();
