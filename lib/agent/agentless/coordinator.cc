@@ -256,7 +256,12 @@ bool Coordinator::is_news(const std::string& key, const model::HealthCheck& reco
 
 void Coordinator::advance_roster() {
   roster_.advance(now(), server_.log().peer_addresses().size());
-  const bool expects_reports = roster_.reporters() > 1 || !is_sole_checker(list_voters(server_));
+  bool expects_reports = true;
+  if (roster_.reporters() < 2) {
+    const std::vector<Voter> voters = list_voters(server_);
+    expects_reports = !is_sole_checker(voters);
+    if (!expects_reports && voters.size() > 1) reaps_from_ = now();
+  }
   // After a gap in this server's network, a follower without the setting may be the first to answer.
   if (expects_reports) decides_alone_from_ = now() + Contact::kOutage;
   contact_.advance(now(), expects_reports);
@@ -324,7 +329,8 @@ void Coordinator::expire(const std::string& key) {
 void Coordinator::reap(const std::string& key) {
   const std::optional<Check> check = find_tracked(key);
   if (!check || !is_reapable(*check)) return;
-  if (const Duration due = base::deadline_after(contact_.restored_at(), reap_after(*check)); due > now())
+  const Duration counted_from = std::max(contact_.restored_at(), reaps_from_);
+  if (const Duration due = base::deadline_after(counted_from, reap_after(*check)); due > now())
     return reaping_.set(key, due);
   reaping_.set(key, now() + kWriteRetry);
   if (writing_.contains(key)) return;

@@ -90,6 +90,7 @@ class Coordinator {
   Contact contact_;
   Duration next_transfer_;
   Duration decides_alone_from_{};  ///< then one server's result fails a check
+  Duration reaps_from_{};          ///< the last time at which it decided alone in a cluster of several voters
   std::unordered_map<std::string, Tracked> tracked_;
   std::set<std::string> pending_;  ///< keys; list_pending() removes the outdated ones
   health::Deadlines expiry_, reaping_;

@@ -16,7 +16,7 @@ constexpr Duration kTakeoverPoll = std::chrono::milliseconds(500);
 constexpr Duration kTakeoverTurn = std::chrono::seconds(1);
 /// A server that cannot keep leadership must not keep the cluster in elections.
 constexpr Duration kMinTakeoverBackoff = std::chrono::seconds(5),
-                   kMaxTakeoverBackoff = std::chrono::minutes(2);
+                   kMaxTakeoverBackoff = std::chrono::seconds(30);
 
 }  // namespace
 

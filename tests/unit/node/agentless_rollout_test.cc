@@ -57,15 +57,29 @@ TEST_CASE("checks go on when one of two servers with the setting fails", "[node]
   fleet.check_detects_failures();
 }
 
+TEST_CASE("the broken network of the only server with the setting removes nothing", "[node][agentless]") {
+  RolloutFleet fleet;
+  const std::string probe = kHttpProbe + R"(, "DeregisterCriticalServiceAfter": "1m")";
+  REQUIRE(fleet.enrol("a", probe) == "200 ");
+  REQUIRE(fleet.enrol_external(probe) == "200 true");
+  fleet.world.block(fleet.machine(fleet.follower), fleet.target.machine);
+  fleet.world.run_for(2min);
+  CHECK(fleet.health() == "cc");
+  fleet.restart_with_setting(fleet.third, true);
+  CHECK(fleet.health() == "pp");
+  fleet.target.status = 500;
+  CHECK(fleet.becomes("", 80s));
+}
+
 TEST_CASE("a server that keeps losing leadership asks for it less often", "[node][agentless]") {
   RolloutFleet fleet;
   const auto leads = [&] { return fleet.leader_of(fleet.follower) == fleet.follower; };
   int takeovers = 0;
   for (const Duration end = fleet.world.now() + 2min; fleet.world.now() < end; ++takeovers) {
     REQUIRE(fleet.transfer_to(fleet.third).ok());
-    REQUIRE(fleet.eventually(leads, takeovers == 0 ? 3s : 125s));
+    REQUIRE(fleet.eventually(leads, takeovers == 0 ? 3s : 33s));
   }
-  CHECK(takeovers <= 6);
+  CHECK(takeovers <= 7);
   fleet.world.run_for(5min);
   for (const Duration limit : {3s, 7s}) {
     REQUIRE(fleet.transfer_to(fleet.third).ok());
