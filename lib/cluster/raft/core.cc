@@ -137,14 +137,7 @@ void Core::written(Time now) {
   full_until_ = {};
   const Writing done = *std::exchange(writing_, std::nullopt);
   durable_ = std::max(durable_, done.last);
-  const bool has_promised_more = std::exchange(safe_promises_, done.promises) != done.promises;
-  // A vote leaves only now, and the other disks may be as slow. Otherwise no election would end in time.
-  const Duration timeout = options_.election_timeout;
-  if (const Duration took = now_ - done.began;
-      has_promised_more && leader_.empty() && !hard_.voted_for.empty() && took > timeout / 10) {
-    const Duration wait = timeout + std::min(took, 8 * timeout);
-    election_at_ = std::max(election_at_, now_ + wait + up_to(wait));
-  }
+  safe_promises_ = done.promises;
   if (done.snapshot) snapshot_ = done.snapshot->mark;
   if (staged_) staged_->durable = std::max(staged_->durable, done.staged_last);
   finish_recovery();
@@ -235,9 +228,7 @@ void Core::receive(Time now, Message message) {
 void Core::wake(Time now) {
   now_ = std::max(now_, now);
   if (role_ != Role::kLeader) {
-    if (now_ < election_at_) return;
-    if (role_ != Role::kCandidate || is_promise_safe() || disk_full()) return campaign();
-    election_at_ = now_ + options_.election_timeout;  // its vote requests still wait for the disk
+    if (now_ >= election_at_) awaits_votes() ? extend_election() : campaign();
     return;
   }
   if (now_ >= heartbeat_at_) tend();
@@ -439,7 +430,29 @@ void Core::campaign() {
   ask_for_votes({.pre_vote = true});
 }
 
+/// A vote must be stored before it is sent, which can take longer than an election timeout. A new election
+/// would need the same writes again.
+bool Core::awaits_votes() const {
+  constexpr int kMaxTimeouts = 20;
+  return role_ == Role::kCandidate && !disk_full() &&
+         now_ - stood_at_ < kMaxTimeouts * options_.election_timeout &&
+         has_majority(configuration(), supporters_) && !has_majority(configuration(), votes_);
+}
+
+/// Repeats the requests, because a transport may drop them without notice.
+void Core::extend_election() {
+  const Duration half = options_.election_timeout / 2;
+  election_at_ = now_ + half + up_to(half);
+  if (is_promise_safe()) ask_for_votes({});
+}
+
 void Core::stand(bool transfer) {
+  supporters_.clear();
+  for (const Server& server : configuration().servers) {
+    if (role_ != Role::kPreCandidate || std::ranges::count(votes_, server.id) > 0)
+      supporters_.push_back(server.id);
+  }
+  stood_at_ = now_;
   follow(hard_.term, {});
   promise(hard_.term + 1, options_.id);
   role_ = Role::kCandidate;
@@ -453,7 +466,7 @@ void Core::stand(bool transfer) {
 void Core::ask_for_votes(VoteRequest request) {
   const std::uint64_t term = hard_.term + (request.pre_vote ? 1 : 0);
   for (const Server& server : configuration().servers) {
-    if (!server.votes() || server.id == options_.id) continue;
+    if (!server.votes() || server.id == options_.id || std::ranges::count(votes_, server.id) > 0) continue;
     request.last = request.pre_vote || leapt_.contains(server.id) ? log_.last() : log_.last_before_recovery();
     post({options_.id, server.id, term, {.sent = now_}, request}, 0);
   }
@@ -498,10 +511,11 @@ void Core::handle(Message& message, VoteRequest& request) {
     return answer(message, reply);
   }
   if (!request.pre_vote && message.term > hard_.term) follow(message.term, {});
+  // While a vote is being stored, its election is still open.
   reply.granted = (outdated || members.votes(message.from)) && is_complete(request.last) &&
-                  (request.pre_vote || may_vote_for(message.from));
-  if (reply.granted && !request.pre_vote) {
-    if (hard_.voted_for != message.from) promise(hard_.term, message.from);
+                  (request.pre_vote ? is_promise_safe() : may_vote_for(message.from));
+  if (reply.granted && !request.pre_vote && hard_.voted_for != message.from) {
+    promise(hard_.term, message.from);
     election_at_ = now_ + patience() + up_to(patience());
   }
   answer(message, reply);
@@ -514,9 +528,12 @@ void Core::handle(Message& message, VoteReply& reply) {
   const std::uint64_t asked = hard_.term + (reply.pre_vote ? 1 : 0);
   if (message.term > asked) return follow(message.term, {});
   const Role asker = reply.pre_vote ? Role::kPreCandidate : Role::kCandidate;
+  if (!reply.granted && !reply.pre_vote && message.ticket.sent >= stood_at_)
+    std::erase(supporters_, message.from);
   if (!reply.granted || message.term != asked || role_ != asker) return;
   if (std::find(votes_.begin(), votes_.end(), message.from) != votes_.end()) return;
   votes_.push_back(message.from);
+  if (!reply.pre_vote) supporters_.push_back(message.from);
   count_votes();
 }
 

@@ -369,6 +369,8 @@ class Core {
   Duration heartbeat_interval() const noexcept;
   bool may_lead() const;
   void campaign();
+  bool awaits_votes() const;
+  void extend_election();
   void stand(bool transfer);
   void ask_for_votes(VoteRequest request);
   void note_survivor(const std::string& id, const Position& last);
@@ -467,6 +469,8 @@ class Core {
   Time promised_until_{};
   std::string promised_to_;
   std::vector<std::string> votes_;
+  std::vector<std::string> supporters_;  ///< of this candidate: they have voted for it, or are expected to
+  Time stood_at_{};
 
   Index term_start_ = 0;  ///< the last of the entries that this leader appended on its election
   Time led_since_{}, heartbeat_at_ = kNever, commit_at_ = kNever;

@@ -55,6 +55,7 @@ struct ScriptedCore : Machine {
   }
   void become_candidate() {
     next_timeout();
+    while (core->role() == Role::kCandidate) next_timeout();
     receive("b", core->term() + 1, VoteReply{.pre_vote = true, .granted = true});
     REQUIRE(core->role() == Role::kCandidate);
   }
@@ -93,26 +94,44 @@ TEST_CASE_METHOD(ScriptedCore, "Slow followers do not excuse a leader's stalled 
   CHECK(core->transferring());
 }
 
-TEST_CASE_METHOD(ScriptedCore, "A candidate with a slow disk waits for equally slow voters", "[raft][core]") {
+TEST_CASE_METHOD(ScriptedCore, "A candidate waits for its own disk and for those of its voters",
+                 "[raft][core]") {
   const Duration timeout = core->options().election_timeout;
-  const Duration sync = GENERATE(1, 3, 8) * timeout;
   const auto wait = [&](Duration time) {
     for (const Time end = now + time; now < end; core->wake(now)) now += timeout / 10;
   };
   next_timeout();
   core->receive(now, {"b", id, core->term() + 1, {}, VoteReply{.pre_vote = true, .granted = true}});
   disk.write(core->take().write.value());
-  wait(sync);
+  wait(GENERATE(0, 8) * timeout);
   core->written(now);
-  wait(sync);
+  wait(GENERATE(0, 8) * timeout);
   SECTION("and wins") {
     receive("b", core->term(), VoteReply{.granted = true});
     CHECK(core->role() == Role::kLeader);
   }
-  SECTION("but not for ever") {
-    wait(20 * timeout);
+  SECTION("and repeats its requests") {
+    flush();
+    wait(2 * timeout);
+    CHECK_FALSE(std::get<VoteRequest>(flush().at(0).body).pre_vote);
+  }
+  SECTION("but not for a server that granted no pre-vote") {
+    receive("b", 0, VoteReply{}, {.sent = now});
+    wait(2 * timeout);
     CHECK(core->role() == Role::kPreCandidate);
   }
+  SECTION("but not for ever") {
+    wait(22 * timeout);
+    CHECK(core->role() == Role::kPreCandidate);
+  }
+}
+
+TEST_CASE_METHOD(ScriptedCore, "A server grants no pre-vote while it stores a vote", "[raft][core]") {
+  VoteRequest request{core->last()};
+  core->receive(now, {"b", id, 2, {}, request});
+  request.pre_vote = true;
+  CHECK_FALSE(std::get<VoteReply>(receive("c", 3, request).at(1).body).granted);
+  CHECK(std::get<VoteReply>(receive("c", 3, request).at(0).body).granted);
 }
 
 TEST_CASE_METHOD(ScriptedCore, "A vote from an earlier election does not count", "[raft][core]") {
