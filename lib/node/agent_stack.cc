@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "lib/agent/agentless/agentless_agent.h"
+#include "lib/agent/agentless/unchecked.h"
 #include "lib/agent/local/config.h"
 #include "lib/agent/local/event_codec.h"
 #include "lib/agent/local/guarded_agent.h"
@@ -156,6 +157,7 @@ class WholeAgent final : public AgentStack {
     stop_accepting();
     if (agentless_) agentless_->stop();
     cluster_checks_.reset();
+    unchecked_marker_.reset();
     role_->detach();
     pools_.reset();
     events_.reset();
@@ -177,6 +179,8 @@ class WholeAgent final : public AgentStack {
     if (Status status = backups_.load_epoch(); !status.ok()) return status;
     if (Status status = role_->start(); !status.ok()) return status;
     if (cluster_checks_) cluster_checks_->start();
+    if (!cluster_checks_ && components_.server != nullptr)
+      unchecked_marker_.emplace(env_, *components_.server);
     if (Status status = agent_->load(); !status.ok()) return status;
     registrar_.apply(std::move(initial_.definitions), false);
     agent_->restore();
@@ -306,7 +310,7 @@ class WholeAgent final : public AgentStack {
 
   Status agentless_health() const {
     if (cluster_checks_) return cluster_checks_->health();
-    return components_.server != nullptr ? agentless::check_no_instances(*components_.server) : Status();
+    return unchecked_marker_ ? unchecked_marker_->health() : Status();
   }
 
   /// The links that need all members constructed.
@@ -507,6 +511,7 @@ class WholeAgent final : public AgentStack {
   agent::GuardedAgent guarded_;
   std::unique_ptr<agentless::ClusterChecks> cluster_checks_;    // null without agentless.enabled
   const std::unique_ptr<agentless::AgentlessAgent> agentless_;  // likewise
+  std::optional<agentless::UncheckedMarker> unchecked_marker_;  // at a server without it
   std::unique_ptr<agent::NodeEvents> events_;
   agent::GuardedEvents guarded_events_;
   AuditedAgent audited_agent_;

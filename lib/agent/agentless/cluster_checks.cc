@@ -70,10 +70,4 @@ Result<server::ServerChecks::Reservation> ClusterChecks::admit(model::Command& c
   return coordinator_->admit(command);
 }
 
-Status check_no_instances(const server::Server& server) {
-  if (!state::has_agentless_services(server.store().snapshot())) return {};
-  return {Code::kFailedPrecondition,
-          "the catalog has agentless instances, but agentless.enabled is not set on this server"};
-}
-
 }  // namespace discovery::agentless

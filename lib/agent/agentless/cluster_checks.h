@@ -52,7 +52,4 @@ class ClusterChecks final : private server::ServerChecks {
   std::optional<Coordinator> coordinator_;  ///< while this server leads
 };
 
-/// For a server without the setting: fails while the state has instances that depend on it.
-Status check_no_instances(const server::Server& server);
-
 }  // namespace discovery::agentless

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "lib/agent/agentless/external_nodes.h"
+#include "lib/agent/agentless/unchecked.h"
 #include "lib/agent/agentless/voters.h"
 #include "lib/agent/local/local_state.h"
 #include "lib/foundation/base/deadline.h"
@@ -22,6 +23,8 @@ constexpr Duration kTick = std::chrono::milliseconds(100);
 constexpr Duration kWriteRetry = std::chrono::seconds(1);
 /// Limits the elections in a cluster where every leader is slow.
 constexpr Duration kMinTerm = std::chrono::seconds(30);
+/// By then, the first probes of a term have been judged.
+constexpr Duration kSettledTerm = std::chrono::seconds(5);
 constexpr Duration kTransferRetry = std::chrono::seconds(10);
 constexpr std::size_t kMaxOwnWrites = 256;
 /// Every reply repeats them. Further checks move up as these are decided.
@@ -80,11 +83,14 @@ void Coordinator::on_check(const std::string& key, const Check* check) {
   const model::HealthCheck& record = *check->record;
   const auto [entry, added] = tracked_.try_emplace(key, Tracked{{check->record, check->defined}, {}, now()});
   entry->second.record = check->record;
-  if (added) entry->second.judge = {check->spec, record, known_since};
+  if (added) {
+    entry->second.judge = {check->spec, record, known_since};
+    entry->second.may_reap = !check->spec.runs();
+  }
 
   const bool can_expire = check->spec.ttl > Duration::zero() && record.status != model::kCritical;
   if (can_expire && !expiry_.contains(key)) expiry_.set(key, base::deadline_after(now(), check->spec.ttl));
-  if (!is_reapable(*check) || (check->is_external && !entry->second.was_dialed)) {
+  if (!is_reapable(*check) || !entry->second.may_reap) {
     reaping_.clear(key);
   } else if (!reaping_.contains(key)) {
     reaping_.set(key, base::deadline_after(now(), reap_after(*check)));
@@ -221,21 +227,13 @@ void Coordinator::judge(const model::CheckObservation& observation, const std::s
   const auto* record = state.table<state::CheckTable>().find(key);
   if (record == nullptr || entry == tracked_.end() || entry->second.defined != observation.defined) return;
   Judge& judge = entry->second.judge;
-  if (record->value()->node != model::kAgentlessNode) note_dial(observation, reporter);
-  if (auto verdict =
-          judge.take(observation, reporter, {*record->value(), roster_, now(), now() >= decides_alone_from_}))
+  const bool decides_alone = now() >= decides_alone_from_;
+  if (auto verdict = judge.take(observation, reporter, {*record->value(), roster_, now(), decides_alone})) {
+    const bool may_reap = !verdict->is_restricted;
+    if (std::exchange(entry->second.may_reap, may_reap) != may_reap) index_.invalidate(key);
     verdicts_[key] = *std::move(verdict);
+  }
   if (judge.is_pending(*record->value())) pending_.insert(key);
-}
-
-/// Nothing registers an external service again, so the time until its removal counts only while the settings
-/// let all of its addresses be dialed.
-void Coordinator::note_dial(const model::CheckObservation& observation, const std::string& reporter) {
-  const bool is_refused = observation.status == kRefusedStatus;
-  if (is_refused && reporter != roster_.leader()) return;
-  bool& was_dialed = tracked_.at(observation.key).was_dialed;
-  const bool is_dialed = !is_refused && !observation.is_partial;
-  if (std::exchange(was_dialed, is_dialed) != is_dialed) index_.invalidate(observation.key);
 }
 
 std::optional<Check> Coordinator::find_tracked(const std::string& key) const {
@@ -284,6 +282,12 @@ void Coordinator::hand_over() {
   transfer_(id);
 }
 
+void Coordinator::clear_unchecked_mark() {
+  const model::CheckPtr mark = find_unchecked_mark(server_.store().snapshot());
+  if (mark && !writing_.contains(key_of(mark->check_id)))
+    write(key_of(mark->check_id), {model::CheckOperation{"delete-cas", *mark}});
+}
+
 void Coordinator::tick_in(Duration delay) {
   timer_->start(delay, [this] { tick(); });
 }
@@ -291,6 +295,8 @@ void Coordinator::tick_in(Duration delay) {
 void Coordinator::tick() {
   tick_in(kTick);
   advance_roster();
+  // A server that cannot keep leadership would otherwise bring back outdated statuses.
+  if (now() - roster_.began() >= kSettledTerm) clear_unchecked_mark();
   std::size_t steps = 0;
   const auto has_room = [&] { return own_writes_ < kMaxOwnWrites && steps++ < 2 * kMaxOwnWrites; };
   if (!contact_.is_interrupted()) {

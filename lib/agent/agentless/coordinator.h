@@ -55,8 +55,8 @@ class Coordinator {
   struct Tracked : Definition {
     Judge judge{};
     Duration written_at{};
-    bool extended = false;    ///< its TTL has had its grace since the last heartbeat
-    bool was_dialed = false;  ///< the settings did not restrict its latest probe
+    bool extended = false;  ///< its TTL has had its grace since the last heartbeat
+    bool may_reap = false;  ///< it is a TTL, or its latest verdict was not restricted
   };
 
   Async<model::Outcome> register_checks(model::AgentlessChange change, const Call& call);
@@ -65,7 +65,6 @@ class Coordinator {
   model::Outcome take_report(const model::CheckReport& report);
   std::vector<PendingCheck> list_pending();
   void judge(const model::CheckObservation& observation, const std::string& reporter);
-  void note_dial(const model::CheckObservation& observation, const std::string& reporter);
   /// Nothing if it has changed since on_check().
   std::optional<Check> find_tracked(const std::string& key) const;
   bool is_news(const std::string& key, const model::HealthCheck& record, const Verdict& verdict) const;
@@ -78,6 +77,7 @@ class Coordinator {
   void end_write(const std::string& key);
   void advance_roster();
   void hand_over();
+  void clear_unchecked_mark();
   Duration now() const { return env_.clock().monotonic(); }
 
   env::Env& env_;

@@ -42,9 +42,11 @@ std::optional<Verdict> Judge::take(const model::CheckObservation& result, const 
     // An outdated warning would win the vote as the better result.
     if (health == Health::kWarning && !is_current) return probe_again(result.key, context);
     if (result.waited <= kMaxWait && may_vote(result, server, context)) {
-      // The leader's settings decide on removals.
       const bool abstains = result.status == kRefusedStatus && server != context.roster.leader();
-      add_vote({server, {result.status, result.output}, began, abstains});
+      // Unlike an instance, an external service has no program that could register it again.
+      const bool is_restricted = result.status == kRefusedStatus ||
+                                 (result.is_partial && context.record.node != model::kAgentlessNode);
+      add_vote({server, {result.status, result.output, is_restricted}, began, abstains});
     }
     return count_votes(result.key, context);
   }
@@ -121,8 +123,12 @@ std::optional<Verdict> Judge::count_votes(const std::string& key, const Context&
     return std::tuple(vote.abstains, health_of(vote.verdict.status), vote.verdict.output.empty(),
                       vote.verdict.status == kRefusedStatus);
   };
-  return accept(std::ranges::min_element(votes_, {}, rank)->verdict, suspected_at_,
-                std::ranges::max_element(votes_, {}, &Vote::began)->began, context);
+  Verdict verdict = std::ranges::min_element(votes_, {}, rank)->verdict;
+  const auto unrestricted =
+      std::ranges::count_if(votes_, [](const Vote& vote) { return !vote.verdict.is_restricted; });
+  verdict.is_restricted = unrestricted < (context.decides_alone ? 1 : 2);
+  return accept(std::move(verdict), suspected_at_, std::ranges::max_element(votes_, {}, &Vote::began)->began,
+                context);
 }
 
 bool Judge::request_probe(const std::string& key, const Context& context) {

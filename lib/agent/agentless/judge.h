@@ -14,6 +14,9 @@ namespace discovery::agentless {
 
 struct Verdict {
   std::string status, output;
+  /// The allowed networks have kept a second server from confirming this failure, or from trying every
+  /// address of an external target.
+  bool is_restricted = false;
 };
 
 /// Turns the servers' results of one check into its status, for one term. Pure: it is told the time.

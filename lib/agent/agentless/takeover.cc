@@ -33,8 +33,7 @@ void Takeover::poll() {
   poll_later();
   if (server_.leader() != nullptr) return needed_since_.reset();
   std::vector<Voter> voters = list_voters(server_);
-  const auto leader = std::ranges::find_if(voters, &Voter::leads);
-  if (leader == voters.end() || leader->has_setting.value_or(true)) return needed_since_.reset();
+  if (!leader_lacks_setting(voters)) return needed_since_.reset();
   const Duration now = env_.clock().monotonic();
   if (!needed_since_) needed_since_ = now;
 

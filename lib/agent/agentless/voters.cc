@@ -36,6 +36,11 @@ std::vector<Voter> list_voters(server::Server& server) {
   return voters;
 }
 
+bool leader_lacks_setting(std::span<const Voter> voters) {
+  const auto leader = std::ranges::find_if(voters, &Voter::leads);
+  return leader != voters.end() && !leader->has_setting.value_or(true);
+}
+
 bool is_sole_checker(std::span<const Voter> voters) {
   std::size_t in_contact = 1;
   for (const Voter& voter : voters) {

@@ -23,6 +23,8 @@ struct Voter {
 /// In the order of the Raft configuration. Empty for a server without a cluster. Threads: the loop's.
 std::vector<Voter> list_voters(server::Server& server);
 
+/// False while the leader or its setting is unknown.
+bool leader_lacks_setting(std::span<const Voter> voters);
 /// Whether the leader forms a quorum with followers that lack the setting, and no healthy follower has it.
 bool is_sole_checker(std::span<const Voter> voters);
 /// The IDs of the followers with the setting. Empty unless the followers form a quorum without the leader.

@@ -76,14 +76,18 @@ TEST_CASE("wrong allowed networks delete no instance", "[node][agentless]") {
   const std::string probe = kHttpProbe + R"(, "DeregisterCriticalServiceAfter": "1m")";
   REQUIRE(fleet.enrol("a", probe) == "200 ");
   REQUIRE(fleet.enrol_external(probe) == "200 true");
-  REQUIRE(fleet.becomes("pp", 6s));
+  REQUIRE(
+      fleet.enrol("named", R"("TCP": "app:80", "Interval": "5s", "DeregisterCriticalServiceAfter": "1m")") ==
+      "200 ");
+  REQUIRE(fleet.becomes("ppp", 6s));
   fleet.crash(0);
   const bool has_networks = GENERATE(false, true);
   fleet.config_of(0).agentless.allowed_networks.assign(has_networks ? 1 : 0, "10.9.0.0/16");
   fleet.restart(0);
   fleet.world.run_for(2min);
-  CHECK(fleet.health() == "cc");
-  CHECK_THAT(env::TaskRegister::status(fleet.machine(0), "agentless").message(), mentions("cannot run: 2"));
+  CHECK(fleet.health() == "ccc");
+  CHECK_THAT(env::TaskRegister::status(fleet.machine(0), "agentless").message(),
+             mentions(has_networks ? "cannot run: 2" : "cannot run: 3"));
 }
 
 TEST_CASE("an external service is removed only if the servers may dial it", "[node][agentless]") {

@@ -71,6 +71,46 @@ TEST_CASE("the broken network of the only server with the setting removes nothin
   CHECK(fleet.becomes("", 80s));
 }
 
+TEST_CASE("instances that no server checks do not stay healthy", "[node][agentless]") {
+  RolloutFleet fleet;
+  model::Read read;
+  read.call.token = fleet.token;
+  const auto is_listed = [&] { return fleet.find(fleet.third, "web", read) == "_agentless "; };
+  REQUIRE(fleet.enrol("a", kHttpProbe + R"(, "DeregisterCriticalServiceAfter": "1m")") == "200 ");
+  REQUIRE(fleet.eventually(is_listed, 7s));
+  fleet.restart_with_setting(fleet.follower, false);
+  fleet.world.run_for(35s);
+  CHECK(is_listed());
+  REQUIRE(fleet.transfer_to((fleet.await_leader() + 1) % 3).ok());
+  fleet.world.run_for(20s);
+  CHECK(fleet.find(fleet.third, "web", read).empty());
+  fleet.world.run_for(2min);
+  SECTION("until a server does") {
+    fleet.restart_with_setting(fleet.follower, true);
+    CHECK(is_listed());
+  }
+  SECTION("and the mark goes with the last of them") {
+    REQUIRE(fleet.write(0, "catalog/deregister", R"({"Node": "_agentless", "ServiceID": "a"})") ==
+            "200 true");
+    fleet.world.run_for(11s);
+    CHECK(fleet.read(0, "health/state/critical") == "200 []");
+  }
+}
+
+TEST_CASE("the broken network of the only server that may dial removes nothing", "[node][agentless]") {
+  AgentlessFleet fleet;
+  for (const std::size_t at : {fleet.follower, (fleet.follower + 1) % 3}) {
+    fleet.config_of(at).agentless.allowed_networks.clear();
+    fleet.restart_with_setting(at, true);
+  }
+  const std::string probe = kHttpProbe + R"(, "DeregisterCriticalServiceAfter": "1m")";
+  REQUIRE(fleet.enrol("a", probe) == "200 ");
+  REQUIRE(fleet.enrol_external(probe) == "200 true");
+  fleet.world.block(fleet.machine(fleet.leader), fleet.target.machine);
+  fleet.world.run_for(2min);
+  CHECK(fleet.health() == "cc");
+}
+
 TEST_CASE("a server that keeps losing leadership asks for it less often", "[node][agentless]") {
   RolloutFleet fleet;
   const auto leads = [&] { return fleet.leader_of(fleet.follower) == fleet.follower; };
