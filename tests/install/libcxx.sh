@@ -4,7 +4,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 tools=${XDG_CACHE_HOME:-$HOME/.cache}/libdiscovery/libcxx
-if [ ! -x "$tools/bin/clang++" ]; then micromamba create -qy -p "$tools" -c conda-forge clangxx=23 libcxx-devel=23; fi
+if [ ! -x "$tools/bin/clang++" ]; then micromamba create -y -p "$tools" -c conda-forge clangxx=22 libcxx-devel=22; fi
 
 # Without its configuration file, this clang uses the system's C library and headers.
 flags="--no-default-config --target=$(g++ -dumpmachine) --sysroot=/ -stdlib=libc++"

@@ -8,7 +8,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 build=$PWD/build/${DISCOVERY_PRESET:-quick}
 libraries=${XDG_CACHE_HOME:-$HOME/.cache}/libdiscovery/host-libraries
 if [ ! -f "$libraries/include/asio.hpp" ]; then
-  micromamba create -qy -p "$libraries" -c conda-forge asio=1.36 libboost-headers=1.91 rapidjson libabseil=20260526 re2
+  micromamba create -y -p "$libraries" -c conda-forge asio=1.36 libboost-headers=1.91 rapidjson libabseil=20260526 re2
 fi
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

@@ -7,7 +7,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 feature=${1:-full}
 tools=${XDG_CACHE_HOME:-$HOME/.cache}/libdiscovery/vcpkg
-if [ ! -x "$tools/bin/vcpkg" ]; then micromamba create -qy -p "$tools" -c conda-forge vcpkg=2023.04.15; fi
+if [ ! -x "$tools/bin/vcpkg" ]; then micromamba create -y -p "$tools" -c conda-forge vcpkg=2023.04.15; fi
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 export VCPKG_ROOT=$tools/share/vcpkg VCPKG_DISABLE_METRICS=1 VCPKG_FORCE_SYSTEM_BINARIES=1

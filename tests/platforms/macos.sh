@@ -6,7 +6,7 @@ source tests/platforms/zig.sh macos aarch64-macos.14.0
 
 libraries=$cache/macos-arm64
 if [ ! -e "$libraries/lib/libnghttp2.dylib" ]; then
-  CONDA_OVERRIDE_OSX=14.0 micromamba create --quiet --yes --prefix "$libraries" --platform osx-arm64 \
+  CONDA_OVERRIDE_OSX=14.0 micromamba create --yes --prefix "$libraries" --platform osx-arm64 \
     --channel conda-forge openssl=3 zlib libnghttp2
 fi
 

@@ -22,7 +22,7 @@ ln -sf /usr/include/{asio,asio.hpp,boost,catch2,httplib.h,msgpack,msgpack.hpp,ng
 
 openssl=$cache/openssl/Library
 if [ ! -f "$openssl/lib/libssl.lib" ]; then
-  CONDA_OVERRIDE_WIN=10 micromamba create --quiet --yes --prefix "$cache/openssl" --platform win-64 --channel conda-forge openssl=3
+  CONDA_OVERRIDE_WIN=10 micromamba create --yes --prefix "$cache/openssl" --platform win-64 --channel conda-forge openssl=3
 fi
 
 build_nghttp2() (

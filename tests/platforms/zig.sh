@@ -12,7 +12,7 @@ export ZIG_GLOBAL_CACHE_DIR=$cache/zig-cache # keeps the C++ runtime, which take
 export ZIG_LOCAL_CACHE_DIR=$work/zig-cache
 
 if [ ! -x "$zig" ]; then
-  micromamba create --quiet --yes --prefix "$cache/zig-$zig_version" --channel conda-forge "zig=$zig_version"
+  micromamba create --yes --prefix "$cache/zig-$zig_version" --channel conda-forge "zig=$zig_version"
 fi
 
 mkdir -p "$work"/{bin,include/openssl,lib}
