@@ -23,7 +23,7 @@ constexpr Duration kTick = std::chrono::milliseconds(100);
 constexpr Duration kWriteRetry = std::chrono::seconds(1);
 /// Limits the elections in a cluster where every leader is slow.
 constexpr Duration kMinTerm = std::chrono::seconds(30);
-/// By then, the first probes of a term have been judged.
+/// By then, probes that fail at once have been judged.
 constexpr Duration kSettledTerm = std::chrono::seconds(5);
 constexpr Duration kTransferRetry = std::chrono::seconds(10);
 constexpr std::size_t kMaxOwnWrites = 256;
@@ -129,6 +129,8 @@ Async<model::Outcome> Coordinator::register_checks(AgentlessChange change, const
     for (const model::CheckPtr& check : existing) loads[key_of(check->check_id)] = {};
   }
   for (const model::LoggedCheck& check : change.checks) {
+    if (key_of(check.spec.id) == key_of(kUncheckedId))
+      return Status(Code::kInvalidArgument, "the check ID " + check.spec.id + " is reserved");
     if (Status status = policy_.permit(check.spec); !status.ok()) return status;
     loads[key_of(check.spec.id)] = Load::of(check.spec);
   }

@@ -1,17 +1,11 @@
 #include "lib/agent/agentless/unchecked.h"
 
-#include <string_view>
 #include <utility>
 
 #include "lib/agent/agentless/voters.h"
 #include "lib/cluster/state/agentless.h"
 
 namespace discovery::agentless {
-namespace {
-
-constexpr std::string_view kUncheckedId = "_unchecked";
-
-}  // namespace
 
 model::CheckPtr find_unchecked_mark(const state::Snapshot& state) {
   const model::CheckPtr check = state::agentless_check(state, kUncheckedId);

@@ -2,10 +2,13 @@
 
 #include <chrono>
 #include <memory>
+#include <string_view>
 
 #include "lib/cluster/server/server.h"
 
 namespace discovery::agentless {
+
+inline constexpr std::string_view kUncheckedId = "_unchecked";
 
 /// The critical check that says that no server checks the agentless instances. Null if there is none.
 model::CheckPtr find_unchecked_mark(const state::Snapshot& state);

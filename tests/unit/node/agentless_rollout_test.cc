@@ -78,6 +78,7 @@ TEST_CASE("instances that no server checks do not stay healthy", "[node][agentle
   const auto is_listed = [&] { return fleet.find(fleet.third, "web", read) == "_agentless "; };
   REQUIRE(fleet.enrol("a", kHttpProbe + R"(, "DeregisterCriticalServiceAfter": "1m")") == "200 ");
   REQUIRE(fleet.eventually(is_listed, 7s));
+  CHECK_THAT(fleet.enrol("b", kPassingTtl + R"(, "CheckID": "_unchecked")"), mentions("is reserved"));
   fleet.restart_with_setting(fleet.follower, false);
   fleet.world.run_for(35s);
   CHECK(is_listed());
