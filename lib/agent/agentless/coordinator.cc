@@ -85,7 +85,7 @@ void Coordinator::on_check(const std::string& key, const Check* check) {
   entry->second.record = check->record;
   if (added) {
     entry->second.judge = {check->spec, record, known_since};
-    entry->second.may_reap = !check->spec.runs();
+    entry->second.may_reap = !check->is_external && !check->spec.runs();
   }
 
   const bool can_expire = check->spec.ttl > Duration::zero() && record.status != model::kCritical;

@@ -48,6 +48,16 @@ TEST_CASE("checks work at every step of a rollout", "[node][agentless]") {
   }
 }
 
+TEST_CASE("a healthy instance stays passing through a rollout", "[node][agentless]") {
+  RolloutFleet fleet;
+  REQUIRE(fleet.enrol("a", kHttpProbe) == "200 ");
+  fleet.world.run_for(1min);
+  for (const std::size_t at : {fleet.leader, fleet.third}) {
+    fleet.restart_with_setting(at, true);
+    CHECK(fleet.health() == "p");
+  }
+}
+
 TEST_CASE("checks go on when one of two servers with the setting fails", "[node][agentless]") {
   RolloutFleet fleet;
   fleet.restart_with_setting(fleet.third, true);
