@@ -137,6 +137,7 @@ void Core::written(Time now) {
   full_until_ = {};
   const Writing done = *std::exchange(writing_, std::nullopt);
   durable_ = std::max(durable_, done.last);
+  if (done.promises > safe_promises_ && !hard_.voted_for.empty() && leader_.empty()) keep_election_open();
   safe_promises_ = done.promises;
   if (done.snapshot) snapshot_ = done.snapshot->mark;
   if (staged_) staged_->durable = std::max(staged_->durable, done.staged_last);
@@ -149,7 +150,7 @@ void Core::written(Time now) {
   });
   if (role_ == Role::kCandidate && is_promise_safe() && votes_.empty()) {
     votes_.push_back(options_.id);
-    count_votes();
+    if (wins_with(votes_)) lead();
   }
   if (role_ == Role::kLeader) advance_commit();
 }
@@ -228,7 +229,7 @@ void Core::receive(Time now, Message message) {
 void Core::wake(Time now) {
   now_ = std::max(now_, now);
   if (role_ != Role::kLeader) {
-    if (now_ >= election_at_) awaits_votes() ? extend_election() : campaign();
+    if (now_ >= election_at_) campaign();
     return;
   }
   if (now_ >= heartbeat_at_) tend();
@@ -352,6 +353,7 @@ void Core::follow(std::uint64_t term, const std::string& leader) {
   pace_ = heartbeat_ = {};
   leader_commit_ = 0;
   votes_.clear();
+  pre_votes_.clear();
   own_reads_.insert(own_reads_.begin(), asked_reads_.begin(), asked_reads_.end());
   asked_reads_.clear();
   output_.changed = true;
@@ -417,42 +419,34 @@ bool Core::may_lead() const {
 }
 
 /// Nobody leads, as it seems: asks whether others would vote for it, which does not disturb them.
+/// A candidate stays one meanwhile, because storing a vote can take longer than a timeout, and a new election
+/// would need the same writes again.
 void Core::campaign() {
-  follow(hard_.term, {});
+  const bool stores_own_vote = role_ == Role::kCandidate && !is_promise_safe() && !disk_full();
+  if (role_ != Role::kCandidate || !(stores_own_vote || may_lead())) follow(hard_.term, {});
   const Duration half = options_.election_timeout / 2;
   election_at_ = now_ + half + up_to(half);
   if (hard_.repairing) output_.changed |= !std::exchange(abstained_, true);
-  if (!may_lead()) return;
+  if (stores_own_vote || !may_lead()) return;
   if (is_alone()) return stand(false);
-  role_ = Role::kPreCandidate;
-  votes_ = {options_.id};
-  output_.changed = true;
+  if (role_ == Role::kCandidate) {
+    ask_for_votes({});  // the earlier requests may have timed out
+  } else {
+    role_ = Role::kPreCandidate;
+    output_.changed = true;
+  }
+  pre_votes_ = {options_.id};
   ask_for_votes({.pre_vote = true});
 }
 
-/// A vote must be stored before it is sent, which can take longer than an election timeout. A new election
-/// would need the same writes again.
-bool Core::awaits_votes() const {
-  constexpr int kMaxTimeouts = 20;
-  return role_ == Role::kCandidate && !disk_full() &&
-         now_ - stood_at_ < kMaxTimeouts * options_.election_timeout &&
-         has_majority(configuration(), supporters_) && !has_majority(configuration(), votes_);
-}
-
-/// Repeats the requests, because a transport may drop them without notice.
-void Core::extend_election() {
-  const Duration half = options_.election_timeout / 2;
-  election_at_ = now_ + half + up_to(half);
-  if (is_promise_safe()) ask_for_votes({});
+/// A vote has just been stored. Its candidate gets one timeout to collect it.
+void Core::keep_election_open() {
+  election_open_until_ = now_ + options_.election_timeout;
+  if (election_at_ < election_open_until_)
+    election_at_ = election_open_until_ + up_to(options_.election_timeout);
 }
 
 void Core::stand(bool transfer) {
-  supporters_.clear();
-  for (const Server& server : configuration().servers) {
-    if (role_ != Role::kPreCandidate || std::ranges::count(votes_, server.id) > 0)
-      supporters_.push_back(server.id);
-  }
-  stood_at_ = now_;
   follow(hard_.term, {});
   promise(hard_.term + 1, options_.id);
   role_ = Role::kCandidate;
@@ -465,8 +459,9 @@ void Core::stand(bool transfer) {
 /// Consul recovers without a term leap, so it would rank any log with one above its own.
 void Core::ask_for_votes(VoteRequest request) {
   const std::uint64_t term = hard_.term + (request.pre_vote ? 1 : 0);
+  const std::vector<std::string>& granted = request.pre_vote ? pre_votes_ : votes_;
   for (const Server& server : configuration().servers) {
-    if (!server.votes() || server.id == options_.id || std::ranges::count(votes_, server.id) > 0) continue;
+    if (!server.votes() || server.id == options_.id || std::ranges::count(granted, server.id) > 0) continue;
     request.last = request.pre_vote || leapt_.contains(server.id) ? log_.last() : log_.last_before_recovery();
     post({options_.id, server.id, term, {.sent = now_}, request}, 0);
   }
@@ -482,17 +477,15 @@ void Core::note_survivor(const std::string& id, const Position& last) {
 
 /// A majority of survivors need not have every committed entry. Only a majority of the previous voters has,
 /// and it still gives the others time to object, because the directories may be copies of different ages.
-bool Core::awaits_all_survivors() {
-  if (log_.last_before_recovery() == log_.last() || votes_.size() >= configuration().voters()) return false;
+bool Core::awaits_all_survivors(const std::vector<std::string>& votes) {
+  if (log_.last_before_recovery() == log_.last() || votes.size() >= configuration().voters()) return false;
   if (!unanimous_until_) unanimous_until_ = now_ + kTimeForSurvivors;
   const Configuration previous = log_.mark(log_.last_before_recovery().index).configuration;
-  return now_ < *unanimous_until_ || !has_majority(previous, votes_);
+  return now_ < *unanimous_until_ || !has_majority(previous, votes);
 }
 
-void Core::count_votes() {
-  if (!has_majority(configuration(), votes_) || awaits_all_survivors()) return;
-  if (role_ == Role::kPreCandidate) return stand(false);
-  lead();
+bool Core::wins_with(const std::vector<std::string>& votes) {
+  return has_majority(configuration(), votes) && !awaits_all_survivors(votes);
 }
 
 void Core::handle(Message& message, VoteRequest& request) {
@@ -511,9 +504,9 @@ void Core::handle(Message& message, VoteRequest& request) {
     return answer(message, reply);
   }
   if (!request.pre_vote && message.term > hard_.term) follow(message.term, {});
-  // While a vote is being stored, its election is still open.
+  const bool is_election_open = !is_promise_safe() || now_ < election_open_until_;
   reply.granted = (outdated || members.votes(message.from)) && is_complete(request.last) &&
-                  (request.pre_vote ? is_promise_safe() : may_vote_for(message.from));
+                  (request.pre_vote ? !is_election_open : may_vote_for(message.from));
   if (reply.granted && !request.pre_vote && hard_.voted_for != message.from) {
     promise(hard_.term, message.from);
     election_at_ = now_ + patience() + up_to(patience());
@@ -527,14 +520,13 @@ void Core::handle(Message& message, VoteReply& reply) {
     note_survivor(message.from, log_.last());
   const std::uint64_t asked = hard_.term + (reply.pre_vote ? 1 : 0);
   if (message.term > asked) return follow(message.term, {});
-  const Role asker = reply.pre_vote ? Role::kPreCandidate : Role::kCandidate;
-  if (!reply.granted && !reply.pre_vote && message.ticket.sent >= stood_at_)
-    std::erase(supporters_, message.from);
-  if (!reply.granted || message.term != asked || role_ != asker) return;
-  if (std::find(votes_.begin(), votes_.end(), message.from) != votes_.end()) return;
-  votes_.push_back(message.from);
-  if (!reply.pre_vote) supporters_.push_back(message.from);
-  count_votes();
+  const bool has_asked =
+      reply.pre_vote ? role_ != Role::kLeader && !pre_votes_.empty() : role_ == Role::kCandidate;
+  std::vector<std::string>& votes = reply.pre_vote ? pre_votes_ : votes_;
+  if (!reply.granted || message.term != asked || !has_asked || std::ranges::count(votes, message.from) > 0)
+    return;
+  votes.push_back(message.from);
+  if (wins_with(votes)) reply.pre_vote ? stand(false) : lead();
 }
 
 void Core::handle(Message& message, TimeoutNow& /*request*/) {

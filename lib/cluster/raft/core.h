@@ -369,13 +369,12 @@ class Core {
   Duration heartbeat_interval() const noexcept;
   bool may_lead() const;
   void campaign();
-  bool awaits_votes() const;
-  void extend_election();
+  void keep_election_open();
   void stand(bool transfer);
   void ask_for_votes(VoteRequest request);
   void note_survivor(const std::string& id, const Position& last);
-  bool awaits_all_survivors();
-  void count_votes();
+  bool awaits_all_survivors(const std::vector<std::string>& votes);
+  bool wins_with(const std::vector<std::string>& votes);
   bool is_sound(const Message& message, const AppendRequest& request) const;
   void cut_behind(Index index);
   void forsake(Index behind);
@@ -468,9 +467,9 @@ class Core {
   Freshness freshness_;
   Time promised_until_{};
   std::string promised_to_;
-  std::vector<std::string> votes_;
-  std::vector<std::string> supporters_;  ///< of this candidate: they have voted for it, or are expected to
-  Time stood_at_{};
+  std::vector<std::string> votes_;      ///< for this term
+  std::vector<std::string> pre_votes_;  ///< for the next term; empty unless it has asked for them
+  Time election_open_until_{};          ///< it grants no pre-vote until then
 
   Index term_start_ = 0;  ///< the last of the entries that this leader appended on its election
   Time led_since_{}, heartbeat_at_ = kNever, commit_at_ = kNever;

@@ -265,8 +265,6 @@ class HostTransport final : public Transport {
     constexpr int kForWrites = 10;
     if (const auto* routed = std::get_if<CommandRequest>(&request.body))
       return routed->kind == CommandRequest::Kind::kCommand ? kForWrites * patience_ : patience_;
-    if (const auto* vote = std::get_if<VoteRequest>(&request.body))
-      return vote->pre_vote ? patience_ : kForWrites * patience_;
     const auto* snapshot = std::get_if<SnapshotRequest>(&request.body);
     if (snapshot == nullptr) return patience_;
     // The last piece is answered when all of the state is on the disk.

@@ -144,13 +144,8 @@ class TcpTransport::Link {
     const bool completes =
         snapshot != nullptr && snapshot->piece && snapshot->piece->offset + size == snapshot->piece->total;
     const std::uint64_t work = completes ? snapshot->piece->total : size;
-    // A vote is answered once it is on the disk. It must not hide a dead link from the requests behind it.
-    const auto* vote = std::get_if<VoteRequest>(&message.body);
-    const Duration timeout = vote != nullptr && !vote->pre_vote ? owner_.options_.timeout : timeout_;
-    const Time due = now + timeout * static_cast<std::int64_t>(1 + work / kStatePerTimeout);
-    for (auto earlier = asked_.rbegin(); earlier != asked_.rend() && earlier->due > due; ++earlier)
-      earlier->due = due;
-    asked_.push_back({std::move(answer), message.term, due});
+    const Duration timeout = timeout_ * static_cast<std::int64_t>(1 + work / kStatePerTimeout);
+    asked_.push_back({std::move(answer), message.term, now + timeout});
     watch();
     if (!output_) {
       output_ = std::make_unique<Output>();
@@ -204,12 +199,13 @@ class TcpTransport::Link {
     });
   }
 
-  /// Times the oldest request, which is due first. The timer moves to a later time only when it expires.
+  /// Times the oldest request. The timer moves only when it expires: later requests are due later, because a
+  /// snapshot, with its longer timeout, has a link of its own.
   void watch() {
-    if (asked_.empty() || watched_until_ <= asked_.front().due) return;
-    const Time due = watched_until_ = asked_.front().due;
+    if (asked_.empty() || std::exchange(watching_, true)) return;
+    const Time due = asked_.front().due;
     timer_->start(std::max(due - owner_.env_.clock().monotonic(), Duration::zero()), [this, due] {
-      watched_until_ = Time::max();
+      watching_ = false;
       if (!asked_.empty() && asked_.front().due <= due) return fail(false);
       watch();
     });
@@ -249,7 +245,7 @@ class TcpTransport::Link {
     input_.clear();
     scanner_ = ValueScanner(kValues);
     timer_->cancel();
-    watched_until_ = Time::max();
+    watching_ = false;
     no_call_before_ = owner_.env_.clock().monotonic() + kRedial.delay(failures_++);
     std::deque<Asked> lost = std::exchange(asked_, {});
     auto* vote =
@@ -274,7 +270,7 @@ class TcpTransport::Link {
   UniqueFunction<void()> done_;
   base::Lifetime lifetime_;
   const std::unique_ptr<env::Timer> timer_;
-  Time watched_until_ = Time::max();
+  bool watching_ = false;
   bool dialing_ = false;
   Time no_call_before_{};
   std::uint64_t failures_ = 0;

@@ -25,7 +25,7 @@ class TcpTransport final : public Transport {
  public:
   struct Options {
     std::string address{};                                 ///< its own, as the configuration has it
-    Duration heartbeat_timeout = std::chrono::seconds(1);  ///< for answers to heartbeats and pre-votes
+    Duration heartbeat_timeout = std::chrono::seconds(1);  ///< for answers to heartbeats and votes
     Duration timeout = std::chrono::seconds(10);           ///< for others; a snapshot has more by its size
     /// Opens a connection to another server's port, where a byte 1 says what it is for. Empty: plain TCP, to
     /// an IP address or a name with a port.

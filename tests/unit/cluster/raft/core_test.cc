@@ -55,7 +55,6 @@ struct ScriptedCore : Machine {
   }
   void become_candidate() {
     next_timeout();
-    while (core->role() == Role::kCandidate) next_timeout();
     receive("b", core->term() + 1, VoteReply{.pre_vote = true, .granted = true});
     REQUIRE(core->role() == Role::kCandidate);
   }
@@ -115,22 +114,27 @@ TEST_CASE_METHOD(ScriptedCore, "A candidate waits for its own disk and for those
     wait(2 * timeout);
     CHECK_FALSE(std::get<VoteRequest>(flush().at(0).body).pre_vote);
   }
-  SECTION("but not for a server that granted no pre-vote") {
-    receive("b", 0, VoteReply{}, {.sent = now});
+  SECTION("but stands again once a majority grants pre-votes") {
     wait(2 * timeout);
-    CHECK(core->role() == Role::kPreCandidate);
+    receive("c", 3, VoteReply{.pre_vote = true, .granted = true});
+    CHECK(core->term() == 3);
   }
-  SECTION("but not for ever") {
-    wait(22 * timeout);
-    CHECK(core->role() == Role::kPreCandidate);
+  SECTION("and ignores pre-votes once it has won") {
+    wait(2 * timeout);
+    receive("b", 2, VoteReply{.granted = true});
+    receive("c", 3, VoteReply{.pre_vote = true, .granted = true});
+    CHECK(core->role() == Role::kLeader);
   }
 }
 
-TEST_CASE_METHOD(ScriptedCore, "A server grants no pre-vote while it stores a vote", "[raft][core]") {
+TEST_CASE_METHOD(ScriptedCore, "A server grants no pre-vote until a timeout after storing a vote",
+                 "[raft][core]") {
   VoteRequest request{core->last()};
   core->receive(now, {"b", id, 2, {}, request});
   request.pre_vote = true;
   CHECK_FALSE(std::get<VoteReply>(receive("c", 3, request).at(1).body).granted);
+  CHECK_FALSE(std::get<VoteReply>(receive("c", 3, request).at(0).body).granted);
+  now += core->options().election_timeout;
   CHECK(std::get<VoteReply>(receive("c", 3, request).at(0).body).granted);
 }
 

@@ -54,29 +54,5 @@ TEST_CASE("A request times out by its own deadline, whatever was answered before
   }
 }
 
-TEST_CASE("A vote may wait for the voter's disk, and delays no other timeout", "[raft][wire]") {
-  env::Simulation world(1);
-  env::SimEnv& asking = world.add_env("a");
-  env::SimEnv& asked = world.add_env("b");
-  const Server peer{Server::kVoter, "b", asked.address() + ":8300"};
-  TcpTransport candidate(asking, {.address = asking.address() + ":8300", .heartbeat_timeout = 1s});
-  TcpTransport voter(asked, {.address = peer.address});
-  REQUIRE(voter.listen({asked.address(), 8300}).ok());
-  Message request, reply;
-  voter.start("b", [&](const Message& message) { request = message; });
-  candidate.start("a", [&](const Message& message) { reply = message; });
-
-  candidate.send(peer, {"a", "b", 1, {}, VoteRequest{}});
-  world.run_for(3s);
-  if (GENERATE(true, false)) {
-    voter.send({}, {"b", "a", 1, request.ticket, VoteReply{.granted = true}});
-    world.run_for(100ms);
-    CHECK(std::get<VoteReply>(reply.body).granted);
-  }
-  candidate.send(peer, {"a", "b", 1, {}, AppendRequest{}});
-  world.run_for(1050ms);
-  CHECK(std::get<AppendReply>(reply.body).outcome == AppendReply::Outcome::kLost);
-}
-
 }  // namespace
 }  // namespace discovery::raft

@@ -113,6 +113,7 @@ class Stage {
   struct Actor : Machine {
     bool hangs = false, full = false;
     Role role = Role::kFollower;
+    std::uint64_t term = 0;
     std::uint64_t seed = 0;
   };
 
@@ -176,7 +177,9 @@ class Stage {
     Actor& machine = actor(id);
     Core& core = *machine.core;
     Output output = core.take();
-    if (core.role() != std::exchange(machine.role, core.role())) {
+    const bool stands =
+        core.term() != std::exchange(machine.term, core.term()) && core.role() == Role::kCandidate;
+    if (core.role() != std::exchange(machine.role, core.role()) || stands) {
       static constexpr const char* kRoles[] = {"follows", "asks who would vote for it", "stands", "leads"};
       out_ << id << " " << kRoles[static_cast<std::size_t>(core.role())] << " in term " << core.term()
            << "\n";

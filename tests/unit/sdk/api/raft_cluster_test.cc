@@ -32,18 +32,6 @@ TEST_CASE_METHOD(SimulatedRaft, "proposals that overflow a transport's queue are
   check_applied_at_most_once();
 }
 
-TEST_CASE_METHOD(SimulatedRaft, "a vote counts if it takes longer than a heartbeat may", "[raft_node]") {
-  queued = true;
-  bool is_vote = false;
-  drops = [&](const std::string& bytes) {
-    is_vote = is_request(bytes, raft::Rpc::kRequestVote);
-    return false;
-  };
-  delay = [&] { return is_vote ? options.election_timeout + 50ms : Duration(); };
-  for (int i = 1; i <= 3; ++i) REQUIRE(launch(i).ok());
-  CHECK(code_of(nodes[1]->propose("a")) == Code::kOk);
-}
-
 TEST_CASE_METHOD(SimulatedRaft, "resent proposals apply at most once despite delays and crashes",
                  "[raft_node]") {
   random.seed(GENERATE(range(1U, 5U)));
