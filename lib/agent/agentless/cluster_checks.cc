@@ -19,7 +19,9 @@ ClusterChecks::~ClusterChecks() { server_.set_checks(nullptr); }
 
 void ClusterChecks::start() {
   on_restore();
-  takeover_.emplace(env_, server_, options_.node_name);
+  takeover_.emplace(env_, server_, options_.node_name, [this] {
+    return env_.clock().monotonic() - prober_->plan_received_at() < Roster::kLate;
+  });
 }
 
 Status ClusterChecks::health() const {

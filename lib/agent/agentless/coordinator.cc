@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "lib/agent/agentless/external_nodes.h"
-#include "lib/agent/agentless/unchecked.h"
 #include "lib/agent/agentless/voters.h"
 #include "lib/agent/local/local_state.h"
 #include "lib/foundation/base/deadline.h"
@@ -23,8 +22,6 @@ constexpr Duration kTick = std::chrono::milliseconds(100);
 constexpr Duration kWriteRetry = std::chrono::seconds(1);
 /// Limits the elections in a cluster where every leader is slow.
 constexpr Duration kMinTerm = std::chrono::seconds(30);
-/// By then, probes that fail at once have been judged.
-constexpr Duration kSettledTerm = std::chrono::seconds(5);
 constexpr Duration kTransferRetry = std::chrono::seconds(10);
 constexpr std::size_t kMaxOwnWrites = 256;
 /// Every reply repeats them. Further checks move up as these are decided.
@@ -32,10 +29,14 @@ constexpr std::size_t kMaxListedPending = 512;
 
 std::string key_of(std::string_view check_id) { return state::table_key({model::kAgentlessNode, check_id}); }
 
+bool has_failed(const model::HealthCheck& record) {
+  return record.status == model::kCritical && !is_unchecked(record);
+}
+
 bool is_reapable(const Check& check) {
   // A mistake in the settings must not delete instances.
-  return check.is_permitted && check.record->status == model::kCritical &&
-         !check.record->service_id.empty() && check.spec.deregister_critical_service_after > Duration::zero();
+  return check.is_permitted && has_failed(*check.record) && !check.record->service_id.empty() &&
+         check.spec.deregister_critical_service_after > Duration::zero();
 }
 
 Duration reap_after(const Check& check) {
@@ -88,7 +89,7 @@ void Coordinator::on_check(const std::string& key, const Check* check) {
     entry->second.may_reap = !check->is_external && !check->spec.runs();
   }
 
-  const bool can_expire = check->spec.ttl > Duration::zero() && record.status != model::kCritical;
+  const bool can_expire = check->spec.ttl > Duration::zero() && !has_failed(record);
   if (can_expire && !expiry_.contains(key)) expiry_.set(key, base::deadline_after(now(), check->spec.ttl));
   if (!is_reapable(*check) || !entry->second.may_reap) {
     reaping_.clear(key);
@@ -115,7 +116,9 @@ Async<model::Outcome> Coordinator::carry_out(AgentlessChange change, const Call&
 }
 
 Result<Quota::Reservation> Coordinator::admit(model::Command& command) {
-  Result<NodeWrites> writes = complete_external_writes(server_.store().snapshot(), policy_, command);
+  const bool can_confirm = now() >= contact_.restored_at() || roster_.reporters() > 1;
+  Result<NodeWrites> writes =
+      complete_external_writes(server_.store().snapshot(), policy_, can_confirm, command);
   if (!writes.ok()) return writes.status();
   return quota_.reserve(*std::move(writes));
 }
@@ -129,8 +132,6 @@ Async<model::Outcome> Coordinator::register_checks(AgentlessChange change, const
     for (const model::CheckPtr& check : existing) loads[key_of(check->check_id)] = {};
   }
   for (const model::LoggedCheck& check : change.checks) {
-    if (key_of(check.spec.id) == key_of(kUncheckedId))
-      return Status(Code::kInvalidArgument, "the check ID " + check.spec.id + " is reserved");
     if (Status status = policy_.permit(check.spec); !status.ok()) return status;
     loads[key_of(check.spec.id)] = Load::of(check.spec);
   }
@@ -248,7 +249,7 @@ bool Coordinator::is_news(const std::string& key, const model::HealthCheck& reco
                           const Verdict& verdict) const {
   if (record.status != verdict.status) return true;
   if (record.output == verdict.output) return false;
-  const bool is_first = record.index.modify == record.index.create;
+  const bool is_first = record.index.modify == record.index.create || is_unchecked(record);
   return is_first || now() - tracked_.at(key).written_at >= policy_.output_interval;
 }
 
@@ -284,12 +285,6 @@ void Coordinator::hand_over() {
   transfer_(id);
 }
 
-void Coordinator::clear_unchecked_mark() {
-  const model::CheckPtr mark = find_unchecked_mark(server_.store().snapshot());
-  if (mark && !writing_.contains(key_of(mark->check_id)))
-    write(key_of(mark->check_id), {model::CheckOperation{"delete-cas", *mark}});
-}
-
 void Coordinator::tick_in(Duration delay) {
   timer_->start(delay, [this] { tick(); });
 }
@@ -297,8 +292,6 @@ void Coordinator::tick_in(Duration delay) {
 void Coordinator::tick() {
   tick_in(kTick);
   advance_roster();
-  // A server that cannot keep leadership would otherwise bring back outdated statuses.
-  if (now() - roster_.began() >= kSettledTerm) clear_unchecked_mark();
   std::size_t steps = 0;
   const auto has_room = [&] { return own_writes_ < kMaxOwnWrites && steps++ < 2 * kMaxOwnWrites; };
   if (!contact_.is_interrupted()) {
@@ -321,7 +314,7 @@ void Coordinator::tick() {
 void Coordinator::expire(const std::string& key) {
   const std::optional<Check> check = find_tracked(key);
   Tracked& tracked = tracked_.at(key);
-  if (!check || check->record->status == model::kCritical) return;
+  if (!check || has_failed(*check->record)) return;
   if (const Duration due = base::deadline_after(contact_.restored_at(), check->spec.ttl); due > now())
     return expiry_.set(key, due);
   // A failing server may have taken the heartbeat with it.
@@ -329,9 +322,10 @@ void Coordinator::expire(const std::string& key) {
     return expiry_.set(key, base::deadline_after(now(), check->spec.ttl / 2));
   expiry_.set(key, now() + kWriteRetry);
   if (writing_.contains(key)) return;
-  set_status(key, *check->record,
-             {std::string(model::kCritical),
-              policy_.discard_output ? "" : health::expired_output(check->record->output)});
+  const std::string_view last_output = is_unchecked(*check->record) ? "" : check->record->output.view();
+  set_status(
+      key, *check->record,
+      {std::string(model::kCritical), policy_.discard_output ? "" : health::expired_output(last_output)});
 }
 
 void Coordinator::reap(const std::string& key) {

@@ -57,7 +57,7 @@ NodeWrites complete_transaction(const state::Snapshot& state, model::TxnCommand&
   return writes;
 }
 
-Result<NodeWrites> complete_registration(const state::Snapshot& state, const Policy& policy,
+Result<NodeWrites> complete_registration(const state::Snapshot& state, const Policy& policy, bool can_confirm,
                                          model::RegisterCommand& command) {
   if (has_lasting_mark(state, command.node)) mark_unless_set(command.node_meta);
   const auto* node = state.table<state::NodeTable>().find(state::lower(command.node));
@@ -75,7 +75,12 @@ Result<NodeWrites> complete_registration(const state::Snapshot& state, const Pol
       continue;
     }
     if (!has_target(*spec)) continue;  // the caller owns its status
-    check.status = stored->value()->status;
+    const auto& measured = stored->value()->status;
+    const bool is_worse =
+        check.status != measured && check.status != model::kPassing && measured != model::kCritical;
+    if (is_worse && !can_confirm)
+      return Status(Code::kUnavailable, "the leader cannot confirm a failure: no other server reaches it");
+    check.status = measured;
     check.output = stored->value()->output;
   }
   return writes;
@@ -84,11 +89,11 @@ Result<NodeWrites> complete_registration(const state::Snapshot& state, const Pol
 }  // namespace
 
 Result<NodeWrites> complete_external_writes(const state::Snapshot& state, const Policy& policy,
-                                            model::Command& command) {
+                                            bool can_confirm, model::Command& command) {
   if (auto* txn = std::get_if<model::TxnCommand>(&command)) return complete_transaction(state, *txn);
   auto* const registration = std::get_if<model::RegisterCommand>(&command);
   if (registration == nullptr || !registration->peer.empty()) return NodeWrites();
-  return complete_registration(state, policy, *registration);
+  return complete_registration(state, policy, can_confirm, *registration);
 }
 
 }  // namespace discovery::agentless

@@ -12,8 +12,8 @@ namespace discovery::agentless {
 
 /// Completes a registration or a transaction, and returns what it changes of probes. A node keeps its mark
 /// if a write omits it. A registration fails if the policy refuses a new probe. It keeps the result of an
-/// unchanged one.
+/// unchanged one; unless the leader `can_confirm` failures, it fails rather than discard a failure.
 Result<NodeWrites> complete_external_writes(const state::Snapshot& state, const Policy& policy,
-                                            model::Command& command);
+                                            bool can_confirm, model::Command& command);
 
 }  // namespace discovery::agentless

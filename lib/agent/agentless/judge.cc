@@ -22,6 +22,7 @@ Health health_of(std::string_view status) {
 /// The first result of a new check counts at once. After an election, it must not.
 std::optional<Health> measured_health(const model::HealthCheck& record) {
   if (record.index.modify == record.index.create && record.status == model::kCritical) return std::nullopt;
+  if (is_unchecked(record)) return std::nullopt;
   return health_of(record.status);
 }
 
@@ -43,9 +44,7 @@ std::optional<Verdict> Judge::take(const model::CheckObservation& result, const 
     if (health == Health::kWarning && !is_current) return probe_again(result.key, context);
     if (result.waited <= kMaxWait && may_vote(result, server, context)) {
       const bool abstains = result.status == kRefusedStatus && server != context.roster.leader();
-      // Unlike an instance, an external service has no program that could register it again.
-      const bool is_restricted = result.status == kRefusedStatus ||
-                                 (result.is_partial && context.record.node != model::kAgentlessNode);
+      const bool is_restricted = result.status == kRefusedStatus || result.is_partial;
       add_vote({server, {result.status, result.output, is_restricted}, began, abstains});
     }
     return count_votes(result.key, context);
@@ -107,13 +106,16 @@ void Judge::reopen_vote() {
   if (!votes_.empty()) suspected_at_ = std::ranges::min_element(votes_, {}, &Vote::began)->began;
 }
 
-/// The better result of two servers counts. If all others abstain, one result is enough.
+/// The better result of two servers counts. While the allowed networks restrict them, further servers are
+/// asked. If all others abstain, one result is enough.
 std::optional<Verdict> Judge::count_votes(const std::string& key, const Context& context) {
   if (votes_.empty()) return std::nullopt;
   const auto overruled = [this](const Vote& vote) { return is_overruled(vote); };
   const auto results =
       std::ranges::count_if(votes_, [&](const Vote& vote) { return !vote.abstains && !overruled(vote); });
-  if (results < 2 && request_probe(key, context)) return std::nullopt;
+  const auto unrestricted = std::ranges::count_if(
+      votes_, [&](const Vote& vote) { return !vote.verdict.is_restricted && !overruled(vote); });
+  if (unrestricted < 2 && request_probe(key, context)) return std::nullopt;
   if (std::erase_if(votes_, overruled) > 0) {
     reopen_vote();
     if (results < 2) return probe_again(key, context);  // now its server may be asked
@@ -124,8 +126,6 @@ std::optional<Verdict> Judge::count_votes(const std::string& key, const Context&
                       vote.verdict.status == kRefusedStatus);
   };
   Verdict verdict = std::ranges::min_element(votes_, {}, rank)->verdict;
-  const auto unrestricted =
-      std::ranges::count_if(votes_, [](const Vote& vote) { return !vote.verdict.is_restricted; });
   verdict.is_restricted = unrestricted < (context.decides_alone ? 1 : 2);
   return accept(std::move(verdict), suspected_at_, std::ranges::max_element(votes_, {}, &Vote::began)->began,
                 context);
@@ -146,7 +146,10 @@ bool Judge::request_probe(const std::string& key, const Context& context) {
     servers.insert(asked);
     return true;
   };
-  if (ask_other_than(avoided)) return true;
+  // Servers usually have the same restrictions, and asking them in turn would take a timeout for each.
+  const auto restricted =
+      std::ranges::count_if(votes_, [](const Vote& vote) { return vote.verdict.is_restricted; });
+  if (restricted < 2 && ask_other_than(avoided)) return true;
   bool has_asked = false;
   while (ask_other_than(answered)) has_asked = true;  // one whose answer was lost only seems busy
   return has_asked;

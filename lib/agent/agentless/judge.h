@@ -15,7 +15,7 @@ namespace discovery::agentless {
 struct Verdict {
   std::string status, output;
   /// The allowed networks have kept a second server from confirming this failure, or from trying every
-  /// address of an external target.
+  /// address of the target.
   bool is_restricted = false;
 };
 

@@ -64,4 +64,11 @@ Status complete(model::AgentlessChange& change);
 /// share moves. Empty if there is none.
 std::string_view server_for(const model::HealthCheck& check, std::span<const std::string> servers);
 
+inline constexpr std::string_view kUncheckedOutput =
+    "Not checked, because no server with agentless.enabled leads";
+/// Whether the check is critical only because no server has run it. Its next result counts at once.
+inline bool is_unchecked(const model::HealthCheck& check) {
+  return check.status == model::kCritical && check.output.view().starts_with(kUncheckedOutput);
+}
+
 }  // namespace discovery::agentless

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "lib/agent/agentless/voters.h"
+#include "lib/foundation/base/backoff.h"
 #include "lib/foundation/env/log_tap.h"
 
 namespace discovery::agentless {
@@ -15,13 +16,16 @@ constexpr Duration kTakeoverPoll = std::chrono::milliseconds(500);
 /// The candidates ask in turn. The first waits too, because it may have handed over in order to stop.
 constexpr Duration kTakeoverTurn = std::chrono::seconds(1);
 /// A server that cannot keep leadership must not keep the cluster in elections.
-constexpr Duration kMinTakeoverBackoff = std::chrono::seconds(5),
-                   kMaxTakeoverBackoff = std::chrono::seconds(30);
+constexpr base::Backoff kTakeoverBackoff{std::chrono::seconds(5), std::chrono::seconds(30)};
 
 }  // namespace
 
-Takeover::Takeover(env::Env& env, server::Server& server, std::string name)
-    : env_(env), server_(server), name_(std::move(name)), timer_(env.make_timer()) {
+Takeover::Takeover(env::Env& env, server::Server& server, std::string name, std::function<bool()> has_plan)
+    : env_(env),
+      server_(server),
+      name_(std::move(name)),
+      has_plan_(std::move(has_plan)),
+      timer_(env.make_timer()) {
   poll_later();
 }
 
@@ -31,7 +35,7 @@ void Takeover::poll_later() {
 
 void Takeover::poll() {
   poll_later();
-  if (server_.leader() != nullptr) return needed_since_.reset();
+  if (server_.leader() != nullptr || has_plan_()) return needed_since_.reset();
   std::vector<Voter> voters = list_voters(server_);
   if (!leader_lacks_setting(voters)) return needed_since_.reset();
   const Duration now = env_.clock().monotonic();
@@ -45,9 +49,8 @@ void Takeover::poll() {
 }
 
 void Takeover::request(Duration now) {
-  if (now - retry_at_ > kMaxTakeoverBackoff) backoff_ = {};
-  backoff_ = std::clamp(2 * backoff_, kMinTakeoverBackoff, kMaxTakeoverBackoff);
-  retry_at_ = now + backoff_;
+  if (now - retry_at_ > kTakeoverBackoff.max) retries_ = 0;
+  retry_at_ = now + kTakeoverBackoff.delay(retries_++);
   env::log_event(env_.log(), Level::kWarn, "agent.agentless",
                  "Requesting leadership, because the leader lacks agentless.enabled", {});
   server_.neighbours()->request_leadership(lifetime_.guard([this](const Status& status) {

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -14,7 +16,8 @@ namespace discovery::agentless {
 class Takeover {
  public:
   /// The references outlive it. REQUIRES: `server` has started.
-  Takeover(env::Env& env, server::Server& server, std::string name);
+  /// `has_plan` says whether a leader with the setting has just answered.
+  Takeover(env::Env& env, server::Server& server, std::string name, std::function<bool()> has_plan);
 
  private:
   void poll_later();
@@ -24,8 +27,10 @@ class Takeover {
   env::Env& env_;
   server::Server& server_;
   const std::string name_;
+  const std::function<bool()> has_plan_;
   std::optional<Duration> needed_since_;
-  Duration retry_at_{}, backoff_{};
+  Duration retry_at_{};
+  std::uint64_t retries_ = 0;
   const std::unique_ptr<env::Timer> timer_;
   base::Lifetime lifetime_;
 };

@@ -1,20 +1,39 @@
 #include "lib/agent/agentless/unchecked.h"
 
+#include <algorithm>
+#include <string_view>
 #include <utility>
+#include <vector>
 
+#include "lib/agent/agentless/policy.h"
 #include "lib/agent/agentless/voters.h"
 #include "lib/cluster/state/agentless.h"
+#include "lib/foundation/env/log_tap.h"
 
 namespace discovery::agentless {
+namespace {
 
-model::CheckPtr find_unchecked_mark(const state::Snapshot& state) {
-  const model::CheckPtr check = state::agentless_check(state, kUncheckedId);
-  return check && check->service_id.empty() ? check : nullptr;
+bool has_healthy_esm(const state::Snapshot& state) {
+  bool found = false;
+  state.table<state::InstanceTable>().scan(state::table_key({"consul-esm", ""}), [&](const auto& instance) {
+    const std::string_view node_and_id = instance.key().substr(instance.key().find('\0') + 1);
+    const std::string_view node = node_and_id.substr(0, node_and_id.find('\0'));
+    bool is_healthy = true;
+    for (const std::string_view id : {std::string_view(), instance.value()->id.view()}) {
+      state.table<state::ServiceCheckTable>().scan(state::table_key({node, id, ""}), [&](const auto& check) {
+        is_healthy = is_healthy && check.value()->status != model::kCritical;
+      });
+    }
+    found = found || is_healthy;
+  });
+  return found;
 }
 
+}  // namespace
+
 UncheckedMarker::UncheckedMarker(env::Env& env, server::Server& server)
-    : server_(server), timer_(env.make_timer()) {
-  timer_->start(kPoll, [this] { poll(); });
+    : env_(env), server_(server), poll_timer_(env.make_timer()), sweep_timer_(env.make_timer()) {
+  poll_timer_->start(kPoll, [this] { poll(); });
 }
 
 Status UncheckedMarker::health() const {
@@ -24,29 +43,76 @@ Status UncheckedMarker::health() const {
 }
 
 void UncheckedMarker::poll() {
-  timer_->start(kPoll, [this] { poll(); });
-  const bool leads = server_.leader() != nullptr;
-  const bool has_instances = !health().ok();
-  // Followers count too, so that an election among servers without the setting does not restart the time.
-  const bool is_unchecked = has_instances && (leads || leader_lacks_setting(list_voters(server_)));
-  unchecked_for_ = is_unchecked ? unchecked_for_ + kPoll : Duration::zero();
-  if (!leads) return;
-  const model::CheckPtr mark = find_unchecked_mark(server_.store().snapshot());
-  model::CheckOperation operation;
-  if (!mark && unchecked_for_ > kGrace) {
-    operation.verb = "set";
-    operation.check.node = model::kAgentlessNode;
-    operation.check.check_id = kUncheckedId;
-    operation.check.name = "Agentless checks";
-    operation.check.status = model::kCritical;
-    operation.check.output = "No checks run, because no server with agentless.enabled leads";
-  } else if (mark && !has_instances) {
-    operation = {"delete-cas", *mark};
-  } else {
+  poll_timer_->start(kPoll, [this] { poll(); });
+  const state::Snapshot state = server_.store().snapshot();
+  const bool was_enabled = state.table<state::NodeTable>().find(model::kAgentlessNode) != nullptr;
+  external_checker_ = was_enabled && !has_healthy_esm(state) ? find_member_with_setting(server_) : "";
+  count_time();
+  if (sweep_from_ || writes_ > 0) return;
+  if (!std::exchange(has_written_, false)) task_.report({});
+  sweep_from_.emplace();
+  sweep_slice();
+}
+
+/// Followers count too, so that an election among servers without the setting does not restart the time.
+void UncheckedMarker::count_time() {
+  if (health().ok() && external_checker_.empty()) {
+    unchecked_for_ = {};
     return;
   }
-  // The next poll repeats it after a failure.
-  server_.propose(model::TxnCommand{{std::move(operation)}}, {}).then([](const Result<model::Outcome>&) {});
+  const std::vector<Voter> voters = list_voters(server_);
+  if (server_.leader() != nullptr || leader_lacks_setting(voters)) {
+    unchecked_for_ += kPoll;
+    checked_for_ = {};
+  } else if (std::ranges::any_of(voters, &Voter::leads)) {
+    checked_for_ += kPoll;
+    if (std::max(checked_for_, unchecked_for_) > kGrace) unchecked_for_ = {};
+  }
+}
+
+void UncheckedMarker::sweep_slice() {
+  const std::optional<std::string> from = std::exchange(sweep_from_, std::nullopt);
+  if (!from || server_.leader() == nullptr || unchecked_for_ <= kGrace) return;
+  const state::Snapshot state = server_.store().snapshot();
+  std::size_t visited = 0;
+  state.table<state::CheckTable>().scan_from("", *from, [&](const auto& leaf) {
+    if (++visited > kSlice) {
+      sweep_from_.emplace(leaf.key());
+      return false;
+    }
+    const model::HealthCheck& check = *leaf.value();
+    const auto definition =
+        check.status != model::kCritical ? state::find_definition(state, check) : std::nullopt;
+    if (definition && !definition->is_external) {
+      fail(check, "");
+    } else if (definition && has_target(definition->spec) && !external_checker_.empty()) {
+      fail(check, ". If " + external_checker_ + " is gone for good, remove it with force-leave -prune");
+    }
+    return true;
+  });
+  continue_sweep();
+}
+
+void UncheckedMarker::continue_sweep() {
+  if (writes_ > 0 || !sweep_from_) return;
+  sweep_timer_->start(Duration::zero(), [this] { sweep_slice(); });
+}
+
+/// The next sweep repeats a failed write.
+void UncheckedMarker::fail(model::HealthCheck check, const std::string& advice) {
+  if (!std::exchange(has_written_, true)) {
+    env::log_event(env_.log(), Level::kWarn, "agent.agentless",
+                   "Failing checks, because no server with agentless.enabled leads", {});
+  }
+  check.status = model::kCritical;
+  check.output = std::string(kUncheckedOutput) + advice;
+  ++writes_;
+  server_.propose(model::TxnCommand{{model::CheckOperation{"cas", std::move(check)}}}, {})
+      .then(lifetime_.guard([this](const Result<model::Outcome>& outcome) {
+        task_.report(outcome.status());
+        --writes_;
+        continue_sweep();
+      }));
 }
 
 }  // namespace discovery::agentless

@@ -101,7 +101,7 @@ TEST_CASE("an external service is removed only if the servers may dial it", "[no
   CHECK(fleet.becomes("", 30s));
 }
 
-TEST_CASE("an external service is not removed while an address of its name is refused", "[node][agentless]") {
+TEST_CASE("nothing is removed while an address of its name is refused", "[node][agentless]") {
   AgentlessFleet fleet;
   const std::string target =
       GENERATE(R"("HTTP": "http://vault/")", R"("TCP": "vault:80")", R"("UDP": "vault:80")",
@@ -110,11 +110,12 @@ TEST_CASE("an external service is not removed while an address of its name is re
   CAPTURE(target, times_out);
   env::SimEnv& dead = fleet.world.add_env("vault", "10.1.0.2");
   for (std::size_t at = 0; times_out && at < fleet.size(); ++at) fleet.world.block(fleet.machine(at), dead);
-  REQUIRE(fleet.enrol_external(
-              target + R"(, "Interval": "5s", "Timeout": "2s", "DeregisterCriticalServiceAfter": "1m")") ==
-          "200 true");
+  const std::string probe =
+      target + R"(, "Interval": "5s", "Timeout": "2s", "DeregisterCriticalServiceAfter": "1m")";
+  REQUIRE(fleet.enrol("a", probe) == "200 ");
+  REQUIRE(fleet.enrol_external(probe) == "200 true");
   fleet.world.run_for(90s);
-  CHECK(fleet.health() == "c");
+  CHECK(fleet.health() == "cc");
   CHECK_THAT(fleet.read(0, "health/node/db"), mentions("outside the allowed networks were not tried"));
   CHECK(fleet.forbidden.server.counters().accepted == 0U);
 }
@@ -152,6 +153,16 @@ TEST_CASE("the status of an external script belongs to its writer", "[node][agen
   fleet.world.run_for(10s);
   CHECK(fleet.health() == "p");
   CHECK(fleet.read(0, "agent/checking-server?node=db&check=c") == "200 \"\"");
+}
+
+TEST_CASE("a leader that can confirm no failure discards no caller's status", "[node][agentless]") {
+  AgentlessFleet fleet([](agent::Config& config) { config.raft_multiplier = 10; });
+  REQUIRE(fleet.enrol_external(kHttpProbe) == "200 true");
+  REQUIRE(fleet.becomes("p", 6s));
+  fleet.isolate(fleet.leader);
+  fleet.world.run_for(3800ms);
+  fleet.follower = fleet.leader;  // receives the registration
+  CHECK_THAT(fleet.enrol_external(kHttpProbe), mentions("cannot confirm"));
 }
 
 TEST_CASE("a catalog write earns no quota from an agentless check", "[node][agentless]") {

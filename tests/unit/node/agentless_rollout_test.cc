@@ -83,29 +83,94 @@ TEST_CASE("the broken network of the only server with the setting removes nothin
 
 TEST_CASE("instances that no server checks do not stay healthy", "[node][agentless]") {
   RolloutFleet fleet;
-  model::Read read;
-  read.call.token = fleet.token;
-  const auto is_listed = [&] { return fleet.find(fleet.third, "web", read) == "_agentless "; };
-  REQUIRE(fleet.enrol("a", kHttpProbe + R"(, "DeregisterCriticalServiceAfter": "1m")") == "200 ");
-  REQUIRE(fleet.eventually(is_listed, 7s));
-  CHECK_THAT(fleet.enrol("b", kPassingTtl + R"(, "CheckID": "_unchecked")"), mentions("is reserved"));
+  const std::string reaped = R"(, "DeregisterCriticalServiceAfter": "1m")";
+  REQUIRE(fleet.enrol("a", kHttpProbe + reaped + R"(, "SuccessBeforePassing": 10)") == "200 ");
+  for (const char* id : {"b", "dead"})
+    REQUIRE(fleet.enrol(id, R"("TTL": "3m", "Status": "passing")" + reaped) == "200 ");
+  REQUIRE(fleet.becomes("ppp", 7s));
   fleet.restart_with_setting(fleet.follower, false);
   fleet.world.run_for(35s);
-  CHECK(is_listed());
+  CHECK(fleet.health() == "ppp");
   REQUIRE(fleet.transfer_to((fleet.await_leader() + 1) % 3).ok());
-  fleet.world.run_for(20s);
-  CHECK(fleet.find(fleet.third, "web", read).empty());
+  CHECK(fleet.becomes("ccc", 20s));
   fleet.world.run_for(2min);
-  SECTION("until a server does") {
-    fleet.restart_with_setting(fleet.follower, true);
-    CHECK(is_listed());
+
+  // Each returns with its own result, and a TTL gets its whole time before a removal.
+  fleet.restart_with_setting(fleet.follower, true);
+  CHECK(fleet.health() == "pcc");
+  fleet.restart_with_setting(fleet.third, true);
+  fleet.world.run_for(2min);
+  CHECK(fleet.write(fleet.follower, "agent/check/pass/service:b") == "200 ");
+  CHECK(fleet.health() == "ppc");
+  CHECK(fleet.becomes("pp", 3min));
+}
+
+TEST_CASE("short terms of a server with the setting keep no dead instance healthy", "[node][agentless]") {
+  RolloutFleet fleet;
+  constexpr std::size_t kInstances = 300;
+  for (std::size_t i = 0; i < kInstances; ++i)
+    REQUIRE(fleet.enrol(std::to_string(i), R"("TTL": "30s", "Status": "passing")") == "200 ");
+  const bool is_stable = GENERATE(false, true);
+  for (int round = 0; round < 5; ++round) {
+    fleet.crash(fleet.follower);
+    fleet.world.run_for(13s);
+    fleet.restart(fleet.follower);
+    REQUIRE(fleet.eventually([&] { return fleet.leader_of(fleet.third) == fleet.follower; }, 1min));
+    for (int beat = 0; beat < (is_stable ? 8 : 1); ++beat) {
+      fleet.world.run_for(11s);
+      if (!is_stable) continue;
+      CHECK(fleet.health().front() == 'p');
+      REQUIRE(fleet.write(fleet.follower, "agent/check/pass/service:0") == "200 ");
+    }
   }
-  SECTION("and the mark goes with the last of them") {
-    REQUIRE(fleet.write(0, "catalog/deregister", R"({"Node": "_agentless", "ServiceID": "a"})") ==
-            "200 true");
-    fleet.world.run_for(11s);
-    CHECK(fleet.read(0, "health/state/critical") == "200 []");
+  CHECK(fleet.health().substr(1) == std::string(kInstances - 1, 'c'));
+}
+
+TEST_CASE("external checks fail while the servers that ran them are down", "[node][agentless]") {
+  RolloutFleet fleet;
+  REQUIRE(fleet.enrol_external(kHttpProbe) == "200 true");
+  REQUIRE(fleet.becomes("p", 7s));
+  fleet.crash(fleet.follower);
+  const auto turns = [&](const char* status) {
+    return fleet.eventually([&] { return fleet.health(fleet.third) == status; }, 90s);
+  };
+  SECTION("until one returns") {
+    CHECK(turns("c"));
+    fleet.restart(fleet.follower);
+    CHECK(turns("p"));
   }
+  SECTION("unless the setting is removed") {
+    fleet.config_of(fleet.follower).agentless.enabled = false;
+    fleet.restart(fleet.follower);
+    CHECK_FALSE(turns("c"));
+  }
+  SECTION("unless consul-esm runs") {
+    const std::string status = GENERATE("passing", "critical");
+    REQUIRE(fleet.write(fleet.third, "agent/service/register",
+                        R"({"Name": "consul-esm", "Check": {"TTL": "5m", "Status": ")" + status + "\"}}") ==
+            "200 ");
+    CHECK(turns("c") == (status == "critical"));
+  }
+}
+
+TEST_CASE("two followers confirm a failure that the leader may not probe", "[node][agentless]") {
+  AgentlessFleet fleet;
+  fleet.enrol_many(R"("HTTP": "http://app/", "Interval": "5s", "DeregisterCriticalServiceAfter": "1m")");
+  fleet.config_of(fleet.follower).agentless.allowed_networks = {"10.3.0.0/16"};
+  fleet.restart_with_setting(fleet.follower, true);
+  const std::string id = fleet.agent(fleet.follower).facts().node_id;
+  REQUIRE(fleet.wait_for(fleet.agent(0).control().transfer_leadership(id, {})).ok());
+  fleet.target.status = 500;
+  CHECK(fleet.becomes("", 90s));
+}
+
+TEST_CASE("one server that may dial the healthy address keeps an instance passing", "[node][agentless]") {
+  AgentlessFleet fleet;
+  fleet.world.add_env("vault", "10.1.0.2");
+  fleet.config_of(fleet.follower).agentless.allowed_networks.emplace_back("10.2.0.0/16");
+  fleet.restart_with_setting(fleet.follower, true);
+  fleet.enrol_many(R"("HTTP": "http://vault/", "Interval": "5s")");
+  CHECK_FALSE(fleet.eventually([&] { return fleet.health().find('c') != std::string::npos; }, 30s));
 }
 
 TEST_CASE("the broken network of the only server that may dial removes nothing", "[node][agentless]") {
