@@ -790,12 +790,16 @@ class Simulator {
         fail("entry " + std::to_string(proven_) + " is committed, but not on the disks of a majority");
     }
     const Duration more = lies_.lease_for_long ? std::chrono::seconds(2) : Duration();
-    if (const Time lease = core.lease_until();
-        lease > Time{} && lease + more > clock(machine) && machine.backlog.empty()) {
-      if (machine.applied < acknowledged_)
-        fail(machine.id + " would read the state at " + std::to_string(machine.applied) +
-             " by its lease, but " + std::to_string(acknowledged_) + " was acknowledged");
-    }
+    if (const Time lease = core.lease_until(); lease == Time{} || lease + more <= clock(machine)) return;
+    if (machine.backlog.empty() && machine.applied < acknowledged_)
+      fail(machine.id + " would read the state at " + std::to_string(machine.applied) +
+           " by its lease, but " + std::to_string(acknowledged_) + " was acknowledged");
+    // A stale read also needs a quick write by the successor, which is rare.
+    const bool is_abandoned = core.configuration().quorum([&](const Server& server) {
+      const auto& voter = machines_[number(server.id)].core;
+      return voter && (voter->role() == Role::kPreCandidate || voter->term() > core.term());
+    });
+    if (is_abandoned) fail(machine.id + " has a lease, but a majority has given up on it");
   }
 
   /// Nobody votes twice in a term, not even when it has crashed between.
