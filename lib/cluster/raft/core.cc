@@ -430,7 +430,8 @@ void Core::campaign() {
   if (stores_own_vote || !may_lead()) return;
   if (is_alone()) return stand(false);
   if (role_ == Role::kCandidate) {
-    ask_for_votes({});  // the earlier requests may have timed out
+    // The earlier requests may have timed out, and so has a transfer by now.
+    ask_for_votes({});
   } else {
     role_ = Role::kPreCandidate;
     output_.changed = true;

@@ -100,9 +100,10 @@ void Node::promote_staged() {
 void Node::finish_transfer() {
   if (!handed_over_ || core_->transferring()) return;
   const bool failed = core_->role() == Role::kLeader;
-  std::exchange(handed_over_, nullptr)(
-      failed ? Status(Code::kUnavailable, "leadership transfer timed out; this server is still the leader")
-             : Status());
+  std::exchange(handed_over_, nullptr)(failed ? Status(Code::kUnavailable,
+                                                       "leadership transfer timed out; this server is still "
+                                                       "the leader, but a slow successor may yet take over")
+                                              : Status());
 }
 
 }  // namespace discovery::raft
