@@ -185,6 +185,7 @@ void Judge::save(PendingCheck& check, const model::HealthCheck& record, Duration
   if (vote == votes_.end()) return;
   check.server = vote->server;
   check.status = vote->verdict.status;
+  check.is_restricted = vote->verdict.is_restricted;
   check.suspected_for = now - suspected_at_;
 }
 
@@ -194,7 +195,7 @@ void Judge::resume(const PendingCheck& check, const model::HealthCheck& record, 
   awaits_result_ = true;
   tally_.resume(check, saved_at);
   if (!check.server.empty())
-    add_vote({check.server, {check.status, {}}, saved_at - check.suspected_for, false});
+    add_vote({check.server, {check.status, {}, check.is_restricted}, saved_at - check.suspected_for, false});
 }
 
 }  // namespace discovery::agentless

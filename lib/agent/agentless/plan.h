@@ -21,6 +21,7 @@ struct PendingCheck {
   Duration next_count_in{};
   std::string server{}, status{};  ///< a result that awaits confirmation, if any
   Duration suspected_for{};        ///< since its probe began
+  bool is_restricted = false;      ///< see Verdict
 };
 template <class Archive, codec::Described<PendingCheck> R>
 void describe(Archive& archive, R& check) {
@@ -34,6 +35,7 @@ void describe(Archive& archive, R& check) {
   archive.field("Server", check.server);
   archive.field("Status", check.status);
   archive.duration("SuspectedFor", check.suspected_for);
+  archive.field("Restricted", check.is_restricted);
 }
 
 /// Encoded in Outcome::id.

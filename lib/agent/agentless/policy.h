@@ -68,7 +68,7 @@ inline constexpr std::string_view kUncheckedOutput =
     "Not checked, because no server with agentless.enabled leads";
 /// Whether the check is critical only because no server has run it. Its next result counts at once.
 inline bool is_unchecked(const model::HealthCheck& check) {
-  return check.status == model::kCritical && check.output.view().starts_with(kUncheckedOutput);
+  return check.status == model::kCritical && check.output == kUncheckedOutput;
 }
 
 }  // namespace discovery::agentless

@@ -13,6 +13,12 @@
 namespace discovery::agentless {
 namespace {
 
+constexpr std::string_view kExternalChecksKey = "external-checks";
+
+bool owns_external_checks(const state::Snapshot& state) {
+  return set_external_released(state, true).has_value();
+}
+
 bool has_healthy_esm(const state::Snapshot& state) {
   bool found = false;
   state.table<state::InstanceTable>().scan(state::table_key({"consul-esm", ""}), [&](const auto& instance) {
@@ -31,6 +37,16 @@ bool has_healthy_esm(const state::Snapshot& state) {
 
 }  // namespace
 
+std::optional<model::NodeOperation> set_external_released(const state::Snapshot& state, bool released) {
+  const auto* const leaf = state.table<state::NodeTable>().find(model::kAgentlessNode);
+  if (leaf == nullptr) return std::nullopt;
+  const auto* const value = leaf->value()->meta.find(kExternalChecksKey);
+  if ((value != nullptr && *value == "released") == released) return std::nullopt;
+  model::NodeOperation operation{"cas", *leaf->value()};
+  operation.node.meta.set(kExternalChecksKey, released ? "released" : "claimed");
+  return operation;
+}
+
 UncheckedMarker::UncheckedMarker(env::Env& env, server::Server& server)
     : env_(env), server_(server), poll_timer_(env.make_timer()), sweep_timer_(env.make_timer()) {
   poll_timer_->start(kPoll, [this] { poll(); });
@@ -44,19 +60,15 @@ Status UncheckedMarker::health() const {
 
 void UncheckedMarker::poll() {
   poll_timer_->start(kPoll, [this] { poll(); });
-  const state::Snapshot state = server_.store().snapshot();
-  const bool was_enabled = state.table<state::NodeTable>().find(model::kAgentlessNode) != nullptr;
-  external_checker_ = was_enabled && !has_healthy_esm(state) ? find_member_with_setting(server_) : "";
   count_time();
-  if (sweep_from_ || writes_ > 0) return;
-  if (!std::exchange(has_written_, false)) task_.report({});
-  sweep_from_.emplace();
+  if (sweep_ || writes_ > 0) return;
+  sweep_.emplace();
   sweep_slice();
 }
 
 /// Followers count too, so that an election among servers without the setting does not restart the time.
 void UncheckedMarker::count_time() {
-  if (health().ok() && external_checker_.empty()) {
+  if (health().ok() && !owns_external_checks(server_.store().snapshot())) {
     unchecked_for_ = {};
     return;
   }
@@ -71,46 +83,56 @@ void UncheckedMarker::count_time() {
 }
 
 void UncheckedMarker::sweep_slice() {
-  const std::optional<std::string> from = std::exchange(sweep_from_, std::nullopt);
-  if (!from || server_.leader() == nullptr || unchecked_for_ <= kGrace) return;
   const state::Snapshot state = server_.store().snapshot();
+  const std::optional<std::string> from = std::exchange(sweep_->next_key, std::nullopt);
+  const bool is_due = server_.leader() != nullptr && unchecked_for_ > kGrace;
+  if (!is_due || !from) {
+    task_.report(std::exchange(sweep_, std::nullopt)->status);
+    auto release = is_due && task_.status().ok() ? set_external_released(state, true) : std::nullopt;
+    if (release) write({*std::move(release)});
+    return;
+  }
+  const bool fails_external = owns_external_checks(state) && !has_healthy_esm(state);
   std::size_t visited = 0;
   state.table<state::CheckTable>().scan_from("", *from, [&](const auto& leaf) {
     if (++visited > kSlice) {
-      sweep_from_.emplace(leaf.key());
+      sweep_->next_key.emplace(leaf.key());
       return false;
     }
     const model::HealthCheck& check = *leaf.value();
-    const auto definition =
-        check.status != model::kCritical ? state::find_definition(state, check) : std::nullopt;
-    if (definition && !definition->is_external) {
-      fail(check, "");
-    } else if (definition && has_target(definition->spec) && !external_checker_.empty()) {
-      fail(check, ". If " + external_checker_ + " is gone for good, remove it with force-leave -prune");
-    }
+    if (check.status == model::kCritical) return true;
+    const std::optional<state::DefinedCheck> defined = state::find_definition(state, check);
+    if (defined && (!defined->is_external || (fails_external && has_target(defined->spec)))) fail(check);
     return true;
   });
   continue_sweep();
 }
 
 void UncheckedMarker::continue_sweep() {
-  if (writes_ > 0 || !sweep_from_) return;
-  sweep_timer_->start(Duration::zero(), [this] { sweep_slice(); });
+  sweep_timer_->start(Duration::zero(), [this] {
+    if (writes_ == 0) sweep_slice();
+  });
 }
 
-/// The next sweep repeats a failed write.
-void UncheckedMarker::fail(model::HealthCheck check, const std::string& advice) {
-  if (!std::exchange(has_written_, true)) {
+void UncheckedMarker::fail(model::HealthCheck check) {
+  if (!std::exchange(sweep_->has_logged, true)) {
     env::log_event(env_.log(), Level::kWarn, "agent.agentless",
                    "Failing checks, because no server with agentless.enabled leads", {});
   }
   check.status = model::kCritical;
-  check.output = std::string(kUncheckedOutput) + advice;
+  check.output = std::string(kUncheckedOutput);
+  write({model::CheckOperation{"cas", std::move(check)}});
+}
+
+/// The next sweep repeats it after a failure.
+void UncheckedMarker::write(model::TxnOperations operations) {
   ++writes_;
-  server_.propose(model::TxnCommand{{model::CheckOperation{"cas", std::move(check)}}}, {})
+  server_.propose(model::TxnCommand{std::move(operations)}, {})
       .then(lifetime_.guard([this](const Result<model::Outcome>& outcome) {
-        task_.report(outcome.status());
         --writes_;
+        if (!outcome.ok()) task_.report(outcome.status());
+        if (!sweep_) return;
+        if (!outcome.ok()) sweep_->status = outcome.status();
         continue_sweep();
       }));
 }

@@ -12,8 +12,13 @@
 
 namespace discovery::agentless {
 
+/// The write that records in the agentless node's metadata whether the servers have left the external checks
+/// to others. Nothing if it says so already, or if there is no such node.
+std::optional<model::NodeOperation> set_external_released(const state::Snapshot& state, bool released);
+
 /// The part of a server without `agentless.enabled`. While such servers lead, nothing keeps the statuses
-/// current, so after a while the leader fails the checks; see is_unchecked(). Threads: the loop's.
+/// current, so after a while the leader fails the checks; see is_unchecked(). It fails external checks only
+/// once, because another program may take them over. Threads: the loop's.
 class UncheckedMarker {
  public:
   /// The references outlive it.
@@ -28,22 +33,27 @@ class UncheckedMarker {
   static constexpr Duration kGrace = std::chrono::minutes(1);
   static constexpr std::size_t kSlice = 128;
 
+  /// One pass over all checks.
+  struct Sweep {
+    std::optional<std::string> next_key = "";  ///< nothing at the end
+    bool has_logged = false;
+    Status status{};  ///< of its last failed write
+  };
+
   void poll();
   void count_time();
   void sweep_slice();
   void continue_sweep();
-  void fail(model::HealthCheck check, const std::string& advice);
+  void fail(model::HealthCheck check);
+  void write(model::TxnOperations operations);
 
   env::Env& env_;
   server::Server& server_;
   /// Under leaders without the setting. Short terms of other leaders, in which no TTL ends, do not reset it.
   Duration unchecked_for_{};
   Duration checked_for_{};  ///< without interruption
-  /// A server that should run the external checks. Empty if they are left to others.
-  std::string external_checker_;
-  std::optional<std::string> sweep_from_;  ///< the next key of state::CheckTable
-  std::size_t writes_ = 0;                 ///< in flight
-  bool has_written_ = false;               ///< in this sweep
+  std::optional<Sweep> sweep_;
+  std::size_t writes_ = 0;  ///< in flight
   const std::unique_ptr<env::Timer> poll_timer_, sweep_timer_;
   env::BackgroundTask task_{env_, "agentless", "failing a check that no server runs"};
   base::Lifetime lifetime_;

@@ -36,15 +36,6 @@ std::vector<Voter> list_voters(server::Server& server) {
   return voters;
 }
 
-std::string find_member_with_setting(const server::Server& server) {
-  if (server.neighbours() == nullptr) return {};
-  for (const auto& [name, member] : server.neighbours()->members()) {
-    const auto agent = gossip::read_server(member);
-    if (agent && agent->features.contains(kGossipFeature)) return name.str();
-  }
-  return {};
-}
-
 bool leader_lacks_setting(std::span<const Voter> voters) {
   const auto leader = std::ranges::find_if(voters, &Voter::leads);
   return leader != voters.end() && !leader->has_setting.value_or(true);

@@ -22,8 +22,6 @@ struct Voter {
 
 /// In the order of the Raft configuration. Empty for a server without a cluster. Threads: the loop's.
 std::vector<Voter> list_voters(server::Server& server);
-/// The name of a server with the setting, even a failed or removed one, or "". Threads: the loop's.
-std::string find_member_with_setting(const server::Server& server);
 
 /// False while the leader or its setting is unknown.
 bool leader_lacks_setting(std::span<const Voter> voters);

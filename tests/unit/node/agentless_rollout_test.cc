@@ -135,13 +135,36 @@ TEST_CASE("external checks fail while the servers that ran them are down", "[nod
     return fleet.eventually([&] { return fleet.health(fleet.third) == status; }, 90s);
   };
   SECTION("until one returns") {
-    CHECK(turns("c"));
-    fleet.restart(fleet.follower);
-    CHECK(turns("p"));
+    for (int round = 0; round < 2; ++round) {
+      CHECK(turns("c"));
+      fleet.world.run_for(1s);
+      fleet.restart(fleet.follower);
+      CHECK(turns("p"));
+      fleet.crash(fleet.follower);
+    }
   }
-  SECTION("unless the setting is removed") {
-    fleet.config_of(fleet.follower).agentless.enabled = false;
-    fleet.restart(fleet.follower);
+  SECTION("once, also if the others restart") {
+    const auto restart_others = [&] {
+      for (const std::size_t at : {fleet.leader, fleet.third}) fleet.crash(at);
+      for (const std::size_t at : {fleet.leader, fleet.third}) fleet.restart(at);
+      fleet.world.run_for(20s);
+    };
+    restart_others();
+    CHECK(turns("c"));
+    REQUIRE(
+        fleet.write(fleet.third, "catalog/register",
+                    R"({"Node": "db", "SkipNodeUpdate": true, "Check": {"Name": "c", "ServiceID": "web", )"
+                    R"("Status": "passing", "Definition": {)" +
+                        kHttpProbe + "}}}") == "200 true");
+    restart_others();
+    CHECK_FALSE(turns("c"));
+  }
+  SECTION("unless the feature is turned off") {
+    REQUIRE(fleet.eventually(
+        [&] {
+          return fleet.write(fleet.third, "catalog/deregister", R"({"Node": "_agentless"})") == "200 true";
+        },
+        20s));
     CHECK_FALSE(turns("c"));
   }
   SECTION("unless consul-esm runs") {

@@ -77,6 +77,18 @@ struct Leaders {
   std::string sent;
 };
 
+TEST_CASE("a partial failure stays partial through an election", "[agentless]") {
+  const bool is_partial = GENERATE(false, true);
+  Leaders check("passing");
+  check.take("a", {.status = "critical", .is_partial = is_partial});
+  check.send_plan();
+  check.elect();
+  check.take("b", {.status = "critical", .confirms = true, .is_partial = true});
+  const auto verdict = check.judge.take({.status = "critical", .confirms = true}, "c",
+                                        {check.record, *check.roster, check.now, false});
+  CHECK(verdict.value().is_restricted == is_partial);
+}
+
 TEST_CASE("the failure of a replaced definition opens no vote", "[agentless]") {
   Leaders leaders("passing");
   leaders.judge = {leaders.spec, leaders.record, leaders.now};
