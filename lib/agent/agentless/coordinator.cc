@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "lib/agent/agentless/external_nodes.h"
-#include "lib/agent/agentless/unchecked.h"
 #include "lib/agent/agentless/voters.h"
 #include "lib/agent/local/local_state.h"
 #include "lib/foundation/base/deadline.h"
@@ -286,12 +285,6 @@ void Coordinator::hand_over() {
   transfer_(id);
 }
 
-void Coordinator::claim_external_checks() {
-  const std::string key(model::kAgentlessNode);
-  auto claim = set_external_released(server_.store().snapshot(), false);
-  if (claim && !writing_.contains(key)) write(key, {*std::move(claim)});
-}
-
 void Coordinator::tick_in(Duration delay) {
   timer_->start(delay, [this] { tick(); });
 }
@@ -299,7 +292,6 @@ void Coordinator::tick_in(Duration delay) {
 void Coordinator::tick() {
   tick_in(kTick);
   advance_roster();
-  claim_external_checks();
   std::size_t steps = 0;
   const auto has_room = [&] { return own_writes_ < kMaxOwnWrites && steps++ < 2 * kMaxOwnWrites; };
   if (!contact_.is_interrupted()) {

@@ -77,7 +77,6 @@ class Coordinator {
   void end_write(const std::string& key);
   void advance_roster();
   void hand_over();
-  void claim_external_checks();
   Duration now() const { return env_.clock().monotonic(); }
 
   env::Env& env_;

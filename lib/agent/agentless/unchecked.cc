@@ -13,12 +13,6 @@
 namespace discovery::agentless {
 namespace {
 
-constexpr std::string_view kExternalChecksKey = "external-checks";
-
-bool owns_external_checks(const state::Snapshot& state) {
-  return set_external_released(state, true).has_value();
-}
-
 bool has_healthy_esm(const state::Snapshot& state) {
   bool found = false;
   state.table<state::InstanceTable>().scan(state::table_key({"consul-esm", ""}), [&](const auto& instance) {
@@ -35,17 +29,15 @@ bool has_healthy_esm(const state::Snapshot& state) {
   return found;
 }
 
-}  // namespace
-
-std::optional<model::NodeOperation> set_external_released(const state::Snapshot& state, bool released) {
-  const auto* const leaf = state.table<state::NodeTable>().find(model::kAgentlessNode);
-  if (leaf == nullptr) return std::nullopt;
-  const auto* const value = leaf->value()->meta.find(kExternalChecksKey);
-  if ((value != nullptr && *value == "released") == released) return std::nullopt;
-  model::NodeOperation operation{"cas", *leaf->value()};
-  operation.node.meta.set(kExternalChecksKey, released ? "released" : "claimed");
-  return operation;
+/// The node shows that servers have run them. Gossip cannot, because it forgets failed servers.
+bool owns_external_checks(const state::Snapshot& state) {
+  const auto* const node = state.table<state::NodeTable>().find(model::kAgentlessNode);
+  if (node == nullptr) return false;
+  const auto* const choice = node->value()->meta.find("external-checks");
+  return (choice == nullptr || *choice != "released") && !has_healthy_esm(state);
 }
+
+}  // namespace
 
 UncheckedMarker::UncheckedMarker(env::Env& env, server::Server& server)
     : env_(env), server_(server), poll_timer_(env.make_timer()), sweep_timer_(env.make_timer()) {
@@ -61,7 +53,7 @@ Status UncheckedMarker::health() const {
 void UncheckedMarker::poll() {
   poll_timer_->start(kPoll, [this] { poll(); });
   count_time();
-  if (sweep_ || writes_ > 0) return;
+  if (sweep_) return;
   sweep_.emplace();
   sweep_slice();
 }
@@ -85,14 +77,11 @@ void UncheckedMarker::count_time() {
 void UncheckedMarker::sweep_slice() {
   const state::Snapshot state = server_.store().snapshot();
   const std::optional<std::string> from = std::exchange(sweep_->next_key, std::nullopt);
-  const bool is_due = server_.leader() != nullptr && unchecked_for_ > kGrace;
-  if (!is_due || !from) {
-    task_.report(std::exchange(sweep_, std::nullopt)->status);
-    auto release = is_due && task_.status().ok() ? set_external_released(state, true) : std::nullopt;
-    if (release) write({*std::move(release)});
-    return;
+  if (!from || server_.leader() == nullptr || unchecked_for_ <= kGrace) {
+    task_.report(sweep_->status);
+    return sweep_.reset();
   }
-  const bool fails_external = owns_external_checks(state) && !has_healthy_esm(state);
+  const bool fails_external = owns_external_checks(state);
   std::size_t visited = 0;
   state.table<state::CheckTable>().scan_from("", *from, [&](const auto& leaf) {
     if (++visited > kSlice) {
@@ -100,6 +89,12 @@ void UncheckedMarker::sweep_slice() {
       return false;
     }
     const model::HealthCheck& check = *leaf.value();
+    if (fails_external && is_unchecked(check) && check.node != model::kAgentlessNode && sweep_->status.ok()) {
+      sweep_->status = {
+          Code::kFailedPrecondition,
+          "external checks fail until a server with agentless.enabled leads. To write their statuses "
+          "yourself, set the metadata external-checks=released on the node _agentless"};
+    }
     if (check.status == model::kCritical) return true;
     const std::optional<state::DefinedCheck> defined = state::find_definition(state, check);
     if (defined && (!defined->is_external || (fails_external && has_target(defined->spec)))) fail(check);
@@ -110,10 +105,11 @@ void UncheckedMarker::sweep_slice() {
 
 void UncheckedMarker::continue_sweep() {
   sweep_timer_->start(Duration::zero(), [this] {
-    if (writes_ == 0) sweep_slice();
+    if (sweep_->writes == 0) sweep_slice();
   });
 }
 
+/// The next sweep repeats it after a failure or a conflict.
 void UncheckedMarker::fail(model::HealthCheck check) {
   if (!std::exchange(sweep_->has_logged, true)) {
     env::log_event(env_.log(), Level::kWarn, "agent.agentless",
@@ -121,17 +117,10 @@ void UncheckedMarker::fail(model::HealthCheck check) {
   }
   check.status = model::kCritical;
   check.output = std::string(kUncheckedOutput);
-  write({model::CheckOperation{"cas", std::move(check)}});
-}
-
-/// The next sweep repeats it after a failure.
-void UncheckedMarker::write(model::TxnOperations operations) {
-  ++writes_;
-  server_.propose(model::TxnCommand{std::move(operations)}, {})
+  ++sweep_->writes;
+  server_.propose(model::TxnCommand{{model::CheckOperation{"cas", std::move(check)}}}, {})
       .then(lifetime_.guard([this](const Result<model::Outcome>& outcome) {
-        --writes_;
-        if (!outcome.ok()) task_.report(outcome.status());
-        if (!sweep_) return;
+        --sweep_->writes;
         if (!outcome.ok()) sweep_->status = outcome.status();
         continue_sweep();
       }));

@@ -12,13 +12,8 @@
 
 namespace discovery::agentless {
 
-/// The write that records in the agentless node's metadata whether the servers have left the external checks
-/// to others. Nothing if it says so already, or if there is no such node.
-std::optional<model::NodeOperation> set_external_released(const state::Snapshot& state, bool released);
-
 /// The part of a server without `agentless.enabled`. While such servers lead, nothing keeps the statuses
-/// current, so after a while the leader fails the checks; see is_unchecked(). It fails external checks only
-/// once, because another program may take them over. Threads: the loop's.
+/// current, so after a while the leader fails the checks; see is_unchecked(). Threads: the loop's.
 class UncheckedMarker {
  public:
   /// The references outlive it.
@@ -36,8 +31,9 @@ class UncheckedMarker {
   /// One pass over all checks.
   struct Sweep {
     std::optional<std::string> next_key = "";  ///< nothing at the end
+    std::size_t writes = 0;                    ///< in flight
     bool has_logged = false;
-    Status status{};  ///< of its last failed write
+    Status status{};  ///< for `task_`
   };
 
   void poll();
@@ -45,7 +41,6 @@ class UncheckedMarker {
   void sweep_slice();
   void continue_sweep();
   void fail(model::HealthCheck check);
-  void write(model::TxnOperations operations);
 
   env::Env& env_;
   server::Server& server_;
@@ -53,9 +48,8 @@ class UncheckedMarker {
   Duration unchecked_for_{};
   Duration checked_for_{};  ///< without interruption
   std::optional<Sweep> sweep_;
-  std::size_t writes_ = 0;  ///< in flight
   const std::unique_ptr<env::Timer> poll_timer_, sweep_timer_;
-  env::BackgroundTask task_{env_, "agentless", "failing a check that no server runs"};
+  env::BackgroundTask task_{env_, "agentless", "checks that no server runs"};
   base::Lifetime lifetime_;
 };
 

@@ -143,36 +143,38 @@ TEST_CASE("external checks fail while the servers that ran them are down", "[nod
       fleet.crash(fleet.follower);
     }
   }
-  SECTION("once, also if the others restart") {
-    const auto restart_others = [&] {
-      for (const std::size_t at : {fleet.leader, fleet.third}) fleet.crash(at);
-      for (const std::size_t at : {fleet.leader, fleet.third}) fleet.restart(at);
-      fleet.world.run_for(20s);
-    };
-    restart_others();
+  SECTION("also after restarts and writes") {
+    for (const std::size_t at : {fleet.leader, fleet.third}) fleet.crash(at);
+    for (const std::size_t at : {fleet.leader, fleet.third}) fleet.restart(at);
+    fleet.world.run_for(20s);
     CHECK(turns("c"));
     REQUIRE(
         fleet.write(fleet.third, "catalog/register",
                     R"({"Node": "db", "SkipNodeUpdate": true, "Check": {"Name": "c", "ServiceID": "web", )"
                     R"("Status": "passing", "Definition": {)" +
                         kHttpProbe + "}}}") == "200 true");
-    restart_others();
-    CHECK_FALSE(turns("c"));
+    fleet.world.run_for(21s);
+    CHECK(fleet.health(fleet.third) == "c");
+    CHECK_THAT(env::TaskRegister::status(fleet.machine(fleet.await_leader()), "agentless").message(),
+               mentions("external-checks=released"));
   }
-  SECTION("unless the feature is turned off") {
-    REQUIRE(fleet.eventually(
-        [&] {
-          return fleet.write(fleet.third, "catalog/deregister", R"({"Node": "_agentless"})") == "200 true";
-        },
-        20s));
+  SECTION("unless they were released") {
+    fleet.restart(fleet.follower);
+    fleet.world.run_for(20s);
+    REQUIRE_THAT(fleet.write(fleet.third, "txn",
+                             R"([{"Node": {"Verb": "set", "Node": {"Node": "_agentless", )"
+                             R"("Meta": {"external-checks": "released"}}}}])"),
+                 StartsWith("200"));
+    REQUIRE(fleet.enrol("a", kPassingTtl, "10.1.0.1", "other") == "200 ");
+    fleet.restart_with_setting(fleet.follower, false);
     CHECK_FALSE(turns("c"));
   }
   SECTION("unless consul-esm runs") {
-    const std::string status = GENERATE("passing", "critical");
     REQUIRE(fleet.write(fleet.third, "agent/service/register",
-                        R"({"Name": "consul-esm", "Check": {"TTL": "5m", "Status": ")" + status + "\"}}") ==
+                        R"({"Name": "consul-esm", "Check": {"TTL": "100s", "Status": "passing"}})") ==
             "200 ");
-    CHECK(turns("c") == (status == "critical"));
+    CHECK_FALSE(turns("c"));
+    CHECK(turns("c"));
   }
 }
 
