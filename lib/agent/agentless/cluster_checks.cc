@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "lib/agent/agentless/unchecked.h"
+
 namespace discovery::agentless {
 
 ClusterChecks::ClusterChecks(env::Env& env, server::Server& server, Options options)
@@ -25,8 +27,12 @@ void ClusterChecks::start() {
 }
 
 Status ClusterChecks::health() const {
-  const Status contact = coordinator_ ? coordinator_->health() : Status();
-  return contact.ok() ? index_.health() : contact;
+  if (Status status = coordinator_ ? coordinator_->health() : Status(); !status.ok()) return status;
+  if (Status status = index_.health(); !status.ok()) return status;
+  if (!are_external_checks_released(server_.store().snapshot())) return {};
+  return {Code::kFailedPrecondition,
+          "external checks would keep their statuses if no server ran them. Unless you are turning the "
+          "feature off, remove the metadata external-checks from the node _agentless"};
 }
 
 Status ClusterChecks::readiness() const {

@@ -8,6 +8,7 @@
 #include "lib/agent/agentless/policy.h"
 #include "lib/agent/agentless/voters.h"
 #include "lib/cluster/state/agentless.h"
+#include "lib/foundation/base/strings.h"
 #include "lib/foundation/env/log_tap.h"
 
 namespace discovery::agentless {
@@ -31,13 +32,17 @@ bool has_healthy_esm(const state::Snapshot& state) {
 
 /// The node shows that servers have run them. Gossip cannot, because it forgets failed servers.
 bool owns_external_checks(const state::Snapshot& state) {
-  const auto* const node = state.table<state::NodeTable>().find(model::kAgentlessNode);
-  if (node == nullptr) return false;
-  const auto* const choice = node->value()->meta.find("external-checks");
-  return (choice == nullptr || *choice != "released") && !has_healthy_esm(state);
+  return state.table<state::NodeTable>().find(model::kAgentlessNode) != nullptr &&
+         !are_external_checks_released(state) && !has_healthy_esm(state);
 }
 
 }  // namespace
+
+bool are_external_checks_released(const state::Snapshot& state) {
+  const auto* const node = state.table<state::NodeTable>().find(model::kAgentlessNode);
+  const auto* const choice = node != nullptr ? node->value()->meta.find("external-checks") : nullptr;
+  return choice != nullptr && *choice == "released";
+}
 
 UncheckedMarker::UncheckedMarker(env::Env& env, server::Server& server)
     : env_(env), server_(server), poll_timer_(env.make_timer()), sweep_timer_(env.make_timer()) {
@@ -60,15 +65,12 @@ void UncheckedMarker::poll() {
 
 /// Followers count too, so that an election among servers without the setting does not restart the time.
 void UncheckedMarker::count_time() {
-  if (health().ok() && !owns_external_checks(server_.store().snapshot())) {
-    unchecked_for_ = {};
-    return;
-  }
-  const std::vector<Voter> voters = list_voters(server_);
-  if (server_.leader() != nullptr || leader_lacks_setting(voters)) {
+  const bool has_checks = !health().ok() || owns_external_checks(server_.store().snapshot());
+  const std::vector<Voter> voters = has_checks ? list_voters(server_) : std::vector<Voter>();
+  if (has_checks && (server_.leader() != nullptr || leader_lacks_setting(voters))) {
     unchecked_for_ += kPoll;
     checked_for_ = {};
-  } else if (std::ranges::any_of(voters, &Voter::leads)) {
+  } else if (!has_checks || std::ranges::any_of(voters, &Voter::leads)) {
     checked_for_ += kPoll;
     if (std::max(checked_for_, unchecked_for_) > kGrace) unchecked_for_ = {};
   }
@@ -89,15 +91,18 @@ void UncheckedMarker::sweep_slice() {
       return false;
     }
     const model::HealthCheck& check = *leaf.value();
-    if (fails_external && is_unchecked(check) && check.node != model::kAgentlessNode && sweep_->status.ok()) {
+    const bool is_external = !base::equal_ignoring_case(check.node, model::kAgentlessNode);
+    if (is_external && !fails_external) return true;
+    const auto defined =
+        check.status != model::kCritical ? state::find_definition(state, check) : std::nullopt;
+    const bool must_fail = defined && (!is_external || has_target(defined->spec));
+    if (must_fail) fail(check);
+    if (is_external && (must_fail || is_unchecked(check)) && sweep_->status.ok()) {
       sweep_->status = {
           Code::kFailedPrecondition,
-          "external checks fail until a server with agentless.enabled leads. To write their statuses "
-          "yourself, set the metadata external-checks=released on the node _agentless"};
+          "external checks fail until a server with agentless.enabled leads. To turn the feature off, set "
+          "the metadata external-checks=released on the node _agentless, then write their statuses again"};
     }
-    if (check.status == model::kCritical) return true;
-    const std::optional<state::DefinedCheck> defined = state::find_definition(state, check);
-    if (defined && (!defined->is_external || (fails_external && has_target(defined->spec)))) fail(check);
     return true;
   });
   continue_sweep();

@@ -153,7 +153,7 @@ TEST_CASE("external checks fail while the servers that ran them are down", "[nod
                     R"({"Node": "db", "SkipNodeUpdate": true, "Check": {"Name": "c", "ServiceID": "web", )"
                     R"("Status": "passing", "Definition": {)" +
                         kHttpProbe + "}}}") == "200 true");
-    fleet.world.run_for(21s);
+    fleet.world.run_for(11s);
     CHECK(fleet.health(fleet.third) == "c");
     CHECK_THAT(env::TaskRegister::status(fleet.machine(fleet.await_leader()), "agentless").message(),
                mentions("external-checks=released"));
@@ -166,6 +166,8 @@ TEST_CASE("external checks fail while the servers that ran them are down", "[nod
                              R"("Meta": {"external-checks": "released"}}}}])"),
                  StartsWith("200"));
     REQUIRE(fleet.enrol("a", kPassingTtl, "10.1.0.1", "other") == "200 ");
+    CHECK_THAT(env::TaskRegister::status(fleet.machine(fleet.follower), "agentless").message(),
+               mentions("remove the metadata"));
     fleet.restart_with_setting(fleet.follower, false);
     CHECK_FALSE(turns("c"));
   }
@@ -174,7 +176,13 @@ TEST_CASE("external checks fail while the servers that ran them are down", "[nod
                         R"({"Name": "consul-esm", "Check": {"TTL": "100s", "Status": "passing"}})") ==
             "200 ");
     CHECK_FALSE(turns("c"));
-    CHECK(turns("c"));
+    for (int round = 0; round < 3; ++round) {
+      REQUIRE(fleet.write(fleet.third, "agent/check/fail/service:consul-esm") == "200 ");
+      fleet.world.run_for(30s);
+      REQUIRE(fleet.write(fleet.third, "agent/check/pass/service:consul-esm") == "200 ");
+      fleet.world.run_for(11s);
+    }
+    CHECK(fleet.health(fleet.third) == "c");
   }
 }
 
