@@ -59,7 +59,7 @@ void UncheckedMarker::poll() {
   poll_timer_->start(kPoll, [this] { poll(); });
   count_time();
   if (sweep_) return;
-  sweep_.emplace();
+  sweep_ = Sweep();
   sweep_slice();
 }
 
