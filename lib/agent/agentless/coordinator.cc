@@ -89,7 +89,8 @@ void Coordinator::on_check(const std::string& key, const Check* check) {
     entry->second.may_reap = !check->is_external && !check->spec.runs();
   }
 
-  const bool can_expire = check->spec.ttl > Duration::zero() && !has_failed(record);
+  const bool can_expire =
+      check->spec.ttl > Duration::zero() && !(has_failed(record) && entry->second.may_reap);
   if (can_expire && !expiry_.contains(key)) expiry_.set(key, base::deadline_after(now(), check->spec.ttl));
   if (!is_reapable(*check) || !entry->second.may_reap) {
     reaping_.clear(key);
@@ -162,6 +163,7 @@ Async<model::Outcome> Coordinator::heartbeat(AgentlessChange change, const Call&
   expiry_.set(key, base::deadline_after(now(), check->spec.ttl));
   Tracked& tracked = tracked_.at(key);
   tracked.extended = false;
+  set_may_reap(key, change.status == model::kCritical);
   change.output =
       policy_.discard_output ? "" : health::cut_output(change.output, policy_.output_limit(check->spec));
   if (!writing_.contains(key) && !is_news(key, *check->record, {change.status, change.output}))
@@ -232,11 +234,15 @@ void Coordinator::judge(const model::CheckObservation& observation, const std::s
   Judge& judge = entry->second.judge;
   const bool decides_alone = now() >= decides_alone_from_;
   if (auto verdict = judge.take(observation, reporter, {*record->value(), roster_, now(), decides_alone})) {
-    const bool may_reap = !verdict->is_restricted;
-    if (std::exchange(entry->second.may_reap, may_reap) != may_reap) index_.invalidate(key);
+    set_may_reap(key, verdict->status == model::kCritical && !verdict->is_restricted);
     verdicts_[key] = *std::move(verdict);
   }
   if (judge.is_pending(*record->value())) pending_.insert(key);
+}
+
+void Coordinator::set_may_reap(const std::string& key, bool may_reap) {
+  if (std::exchange(tracked_.at(key).may_reap, may_reap) == may_reap) return;
+  may_reap ? index_.invalidate(key) : reaping_.clear(key);
 }
 
 std::optional<Check> Coordinator::find_tracked(const std::string& key) const {
@@ -293,7 +299,9 @@ void Coordinator::tick() {
   tick_in(kTick);
   advance_roster();
   std::size_t steps = 0;
-  const auto has_room = [&] { return own_writes_ < kMaxOwnWrites && steps++ < 2 * kMaxOwnWrites; };
+  const auto has_room = [&] {
+    return now() >= writes_from_ && own_writes_ < kMaxOwnWrites && steps++ < 2 * kMaxOwnWrites;
+  };
   if (!contact_.is_interrupted()) {
     while (expiry_.next().value_or(Duration::max()) <= now() && has_room()) expire(*expiry_.take_due(now()));
     while (reaping_.next().value_or(Duration::max()) <= now() && has_room()) reap(*reaping_.take_due(now()));
@@ -305,7 +313,7 @@ void Coordinator::tick() {
     const auto entry = verdicts_.extract(current);
     const std::optional<Check> check = find_tracked(entry.key());
     if (check && is_news(entry.key(), *check->record, entry.mapped()))
-      set_status(entry.key(), *check->record, entry.mapped());
+      set_status(entry.key(), *check, entry.mapped());
   }
   if (steps > 2 * kMaxOwnWrites) tick_in(Duration::zero());
   if (contact_.is_unreliable() && contact_.is_interrupted()) hand_over();
@@ -314,17 +322,18 @@ void Coordinator::tick() {
 void Coordinator::expire(const std::string& key) {
   const std::optional<Check> check = find_tracked(key);
   Tracked& tracked = tracked_.at(key);
-  if (!check || has_failed(*check->record)) return;
+  if (!check || (has_failed(*check->record) && tracked.may_reap)) return;
   if (const Duration due = base::deadline_after(contact_.restored_at(), check->spec.ttl); due > now())
     return expiry_.set(key, due);
   // A failing server may have taken the heartbeat with it.
   if (now() - roster_.degraded_at() < check->spec.ttl && !std::exchange(tracked.extended, true))
     return expiry_.set(key, base::deadline_after(now(), check->spec.ttl / 2));
+  set_may_reap(key, true);
   expiry_.set(key, now() + kWriteRetry);
-  if (writing_.contains(key)) return;
+  if (writing_.contains(key) || has_failed(*check->record)) return;
   const std::string_view last_output = is_unchecked(*check->record) ? "" : check->record->output.view();
   set_status(
-      key, *check->record,
+      key, *check,
       {std::string(model::kCritical), policy_.discard_output ? "" : health::expired_output(last_output)});
 }
 
@@ -337,38 +346,51 @@ void Coordinator::reap(const std::string& key) {
   reaping_.set(key, now() + kWriteRetry);
   if (writing_.contains(key)) return;
   const model::HealthCheck& record = *check->record;
-  env::log_event(env_.log(), Level::kInfo, "agent.agentless",
-                 "Deregistering a service that was critical for too long",
-                 {{"node", record.node.view()}, {"service", record.service_id.view()}});
   model::ServiceInstance service;
   service.id = record.service_id;
   service.name = record.service_name;
-  write(key, {model::CheckOperation{"delete-cas", record},
-              model::ServiceOperation{"delete", record.node.str(), std::move(service)}});
+  write(key,
+        {model::CheckOperation{"delete-cas", record},
+         model::ServiceOperation{"delete", record.node.str(), std::move(service)}},
+        [this, removed = check->record](bool applied) {
+          if (!applied) return;
+          env::log_event(env_.log(), Level::kInfo, "agent.agentless",
+                         "Deregistered a service that was critical for too long",
+                         {{"node", removed->node.view()}, {"service", removed->service_id.view()}});
+        });
 }
 
-void Coordinator::set_status(const std::string& key, model::HealthCheck record, const Verdict& verdict) {
-  if (record.status != verdict.status) {
-    env::log_event(env_.log(), verdict.status == model::kPassing ? Level::kDebug : Level::kWarn,
-                   "agent.agentless", "Check is now " + verdict.status,
-                   {{"node", record.node.view()}, {"check", record.check_id.view()}});
-  }
+void Coordinator::set_status(const std::string& key, const Check& check, const Verdict& verdict) {
+  model::HealthCheck record = *check.record;
   record.status = verdict.status;
   record.output = verdict.output;
   tracked_.at(key).written_at = now();
-  write(key, {model::CheckOperation{"cas", std::move(record)}});
+  write(key, {model::CheckOperation{"cas", std::move(record)}}, [this, key, check, verdict](bool applied) {
+    if (check.record->status == verdict.status) return;
+    if (applied) {
+      env::log_event(env_.log(), verdict.status == model::kPassing ? Level::kDebug : Level::kWarn,
+                     "agent.agentless", "Check is now " + verdict.status,
+                     {{"node", check.record->node.view()}, {"check", check.record->check_id.view()}});
+    } else if (check.spec.runs() && tracked_.contains(key) && tracked_.at(key).matches(check)) {
+      verdicts_.try_emplace(key, verdict);  // the next probe may be far off; a TTL has its own retry
+    }
+  });
 }
 
 /// Each is conditional on the record that it was decided from, and servers of every feature level apply it.
-void Coordinator::write(const std::string& key, model::TxnOperations operations) {
+void Coordinator::write(const std::string& key, model::TxnOperations operations,
+                        UniqueFunction<void(bool applied)> ended) {
   ++writing_[key];
   ++own_writes_;
   server_.propose(model::TxnCommand{std::move(operations)}, {})
-      .then(lifetime_.guard([this, key](const Result<model::Outcome>& outcome) {
-        task_.report(outcome.status());
-        end_write(key);
-        if (--own_writes_ == kMaxOwnWrites / 2 && outcome.ok()) tick_in(Duration::zero());
-      }));
+      .then(lifetime_.guard(
+          [this, key, ended = std::move(ended)](const Result<model::Outcome>& outcome) mutable {
+            task_.report(outcome.status());
+            end_write(key);
+            if (!outcome.ok()) writes_from_ = now() + kWriteRetry;
+            ended(outcome.ok() && outcome->result);
+            if (--own_writes_ == kMaxOwnWrites / 2 && outcome.ok()) tick_in(Duration::zero());
+          }));
 }
 
 void Coordinator::end_write(const std::string& key) {

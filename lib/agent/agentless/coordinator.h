@@ -56,7 +56,8 @@ class Coordinator {
     Judge judge{};
     Duration written_at{};
     bool extended = false;  ///< its TTL has had its grace since the last heartbeat
-    bool may_reap = false;  ///< it is a TTL, or its latest verdict was not restricted
+    /// Its latest verdict or heartbeat is an unrestricted failure, whether or not that could be written.
+    bool may_reap = false;
   };
 
   Async<model::Outcome> register_checks(model::AgentlessChange change, const Call& call);
@@ -72,8 +73,10 @@ class Coordinator {
   void tick();
   void expire(const std::string& key);
   void reap(const std::string& key);
-  void set_status(const std::string& key, model::HealthCheck record, const Verdict& verdict);
-  void write(const std::string& key, model::TxnOperations operations);
+  void set_status(const std::string& key, const Check& check, const Verdict& verdict);
+  void set_may_reap(const std::string& key, bool may_reap);
+  void write(const std::string& key, model::TxnOperations operations,
+             UniqueFunction<void(bool applied)> ended);
   void end_write(const std::string& key);
   void advance_roster();
   void hand_over();
@@ -90,6 +93,7 @@ class Coordinator {
   Duration next_transfer_;
   Duration decides_alone_from_{};  ///< then one server's result fails a check
   Duration reaps_from_{};          ///< the last time at which it decided alone in a cluster of several voters
+  Duration writes_from_{};         ///< a pause after a failed write
   std::unordered_map<std::string, Tracked> tracked_;
   std::set<std::string> pending_;  ///< keys; list_pending() removes the outdated ones
   health::Deadlines expiry_, reaping_;

@@ -81,9 +81,9 @@ constexpr auto kSymptoms = std::to_array<SymptomInfo>({
     {"upkeep", "upkeep", "A background write of the leader fails",
      "The leader's log has the cause. Check its disk, and that no two nodes share a name or ID.", TaskRule{}},
     {"agentless", "agentless",
-     "Checks of agentless instances or external nodes are refused, delayed or over a limit",
+     "Checks of agentless instances or external nodes are refused, delayed, over a limit or left to others",
      "Give all servers the same agentless settings, with allowed_networks and limits that cover the checks, "
-     "and check that they reach the leader's RPC port.",
+     "and check that they reach the leader's RPC port. Run doctor at an affected server for the cause.",
      TaskRule{}},
     {"snap", "snapshot", "The server cannot write a Raft snapshot, so its log grows",
      "Check the space and permissions of the data directory.", TaskRule{Severity::kCritical, {}}},
