@@ -4,6 +4,7 @@
     tests/e2e/history_mixed.py OLD
 """
 
+import gzip
 import os
 import pathlib
 import subprocess
@@ -109,6 +110,11 @@ def check_upgraded_non_voter():
         return call(address, "agent/self")["Stats"]["raft"]["last_snapshot_index"]
 
     process = start_agent("late", address, "-server", program=OLD_PROGRAM)
+    servers = "operator/raft/configuration"
+    added = wait_for("its addition", lambda: call(FIRST, servers)["Servers"][len(SERVERS) :])
+    cli("snapshot save added.snap", FIRST)
+    # It could be upgraded before the leader first polls it.
+    assert f"copy-level/{added[0]['ID']}".encode() in gzip.decompress(pathlib.Path("added.snap").read_bytes())
     wait_for("the warning", lambda: logged("has feature level"))
     before = last_snapshot()
     wait_for("its own snapshot", lambda: call(FIRST, "kv/large", "x" * 500_000) and last_snapshot() != before)

@@ -384,7 +384,7 @@ void Membership::add_unless_foreign(const raft::Change& addition) {
                               state::level_to_join(state_.snapshot()));
         if (reason.empty()) {
           deferred_.erase(addition.id);
-          return change(addition);
+          return add_with_level(addition, standing->feature_level);
         }
         Deferred& deferred = deferred_[addition.id];
         deferred.until = env_.clock().monotonic() + kRecentContact;
@@ -395,6 +395,17 @@ void Membership::add_unless_foreign(const raft::Change& addition) {
         changing_ = false;
         servers_->start({}, [this] { settle_servers(); });
       }));
+}
+
+/// An older server is recorded before it gets any data, because it may be upgraded before the next poll.
+void Membership::add_with_level(const raft::Change& addition, unsigned level) {
+  if (level >= state::copy_level(state_.snapshot(), addition.id).value_or(model::kFeatureLevel))
+    return change(addition);
+  propose_(model::SystemMetadataCommand{state::copy_level_key(addition.id), std::to_string(level)})
+      .then([this](const Result<model::Outcome>& outcome) {
+        changing_ = false;
+        servers_->start(outcome.ok() ? Duration{} : kRetry, [this] { settle_servers(); });
+      });
 }
 
 void Membership::record_servers() {

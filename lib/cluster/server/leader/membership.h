@@ -74,6 +74,7 @@ class Membership {
   void settle_servers();
   void change(const raft::Change& change);
   void add_unless_foreign(const raft::Change& addition);
+  void add_with_level(const raft::Change& addition, unsigned level);
   void record_servers();
   std::optional<raft::Change> pruned_server(const std::vector<KnownServer>& known) const;
   std::optional<raft::Change> promotion();
