@@ -113,7 +113,7 @@ Async<model::Outcome> Coordinator::carry_out(AgentlessChange change, const Call&
   }
   if (change.registers()) return register_checks(std::move(change), call);
   if (change.verb == AgentlessChange::Verb::kUpdateCheck) return heartbeat(std::move(change), call);
-  return append(std::move(change), call, [] {});
+  return append(std::move(change), call, [](bool) {});
 }
 
 Result<Quota::Reservation> Coordinator::admit(model::Command& command) {
@@ -152,7 +152,7 @@ Async<model::Outcome> Coordinator::register_checks(AgentlessChange change, const
     reaping_.clear(key);
     index_.invalidate(key);
   }
-  return append(std::move(change), call, [held = *std::move(reservation)]() mutable { held.reset(); });
+  return append(std::move(change), call, [held = *std::move(reservation)](bool) mutable { held.reset(); });
 }
 
 Async<model::Outcome> Coordinator::heartbeat(AgentlessChange change, const Call& call) {
@@ -166,16 +166,15 @@ Async<model::Outcome> Coordinator::heartbeat(AgentlessChange change, const Call&
   set_may_reap(key, change.status == model::kCritical);
   change.output =
       policy_.discard_output ? "" : health::cut_output(change.output, policy_.output_limit(check->spec));
-  if (!writing_.contains(key) && !is_news(key, *check->record, {change.status, change.output}))
-    return model::Outcome();
+  if (!is_news(key, *check->record, {change.status, change.output})) return model::Outcome();
   tracked.written_at = now();
-  ++writing_[key];
-  return append(std::move(change), call, [this, key] { end_write(key); });
+  return append(std::move(change), call,
+                [this, entry = writes_.begin(key)](bool committed) { writes_.end(entry, committed); });
 }
 
 /// The proposal starts at once, so that the log has the order in which this class decided.
 Async<model::Outcome> Coordinator::append(AgentlessChange change, const Call& call,
-                                          UniqueFunction<void()> ended) {
+                                          UniqueFunction<void(bool committed)> ended) {
   struct Handover {
     std::optional<Result<model::Outcome>> outcome;
     Async<model::Outcome>::Callback done;
@@ -183,7 +182,7 @@ Async<model::Outcome> Coordinator::append(AgentlessChange change, const Call& ca
   const auto handover = std::make_shared<Handover>();
   server_.propose(model::AgentlessCommand{std::make_shared<const AgentlessChange>(std::move(change))}, call)
       .then([handover, ended = lifetime_.guard(std::move(ended))](Result<model::Outcome> outcome) mutable {
-        ended();
+        ended(outcome.ok());
         if (handover->done) return handover->done(std::move(outcome));
         handover->outcome = std::move(outcome);
       });
@@ -253,7 +252,7 @@ std::optional<Check> Coordinator::find_tracked(const std::string& key) const {
 
 bool Coordinator::is_news(const std::string& key, const model::HealthCheck& record,
                           const Verdict& verdict) const {
-  if (record.status != verdict.status) return true;
+  if (record.status != verdict.status || !writes_.is_settled(key)) return true;
   if (record.output == verdict.output) return false;
   const bool is_first = record.index.modify == record.index.create || is_unchecked(record);
   return is_first || now() - tracked_.at(key).written_at >= policy_.output_interval;
@@ -262,6 +261,7 @@ bool Coordinator::is_news(const std::string& key, const model::HealthCheck& reco
 // --- the leader's own writes -------------------------------------------------------------------------------
 
 void Coordinator::advance_roster() {
+  if (now() - std::exchange(advanced_at_, now()) >= Contact::kOutage) reaps_from_ = now();
   roster_.advance(now(), server_.log().peer_addresses().size());
   bool expects_reports = true;
   if (roster_.reporters() < 2) {
@@ -308,7 +308,7 @@ void Coordinator::tick() {
   }
   for (auto next = verdicts_.begin(); next != verdicts_.end();) {
     const auto current = next++;
-    if (writing_.contains(current->first)) continue;
+    if (writes_.is_in_flight(current->first)) continue;
     if (!has_room()) break;
     const auto entry = verdicts_.extract(current);
     const std::optional<Check> check = find_tracked(entry.key());
@@ -330,7 +330,7 @@ void Coordinator::expire(const std::string& key) {
     return expiry_.set(key, base::deadline_after(now(), check->spec.ttl / 2));
   set_may_reap(key, true);
   expiry_.set(key, now() + kWriteRetry);
-  if (writing_.contains(key) || has_failed(*check->record)) return;
+  if (writes_.is_in_flight(key) || has_failed(*check->record)) return;
   const std::string_view last_output = is_unchecked(*check->record) ? "" : check->record->output.view();
   set_status(
       key, *check,
@@ -344,7 +344,7 @@ void Coordinator::reap(const std::string& key) {
   if (const Duration due = base::deadline_after(counted_from, reap_after(*check)); due > now())
     return reaping_.set(key, due);
   reaping_.set(key, now() + kWriteRetry);
-  if (writing_.contains(key)) return;
+  if (writes_.is_in_flight(key)) return;
   const model::HealthCheck& record = *check->record;
   model::ServiceInstance service;
   service.id = record.service_id;
@@ -366,8 +366,8 @@ void Coordinator::set_status(const std::string& key, const Check& check, const V
   record.output = verdict.output;
   tracked_.at(key).written_at = now();
   write(key, {model::CheckOperation{"cas", std::move(record)}}, [this, key, check, verdict](bool applied) {
-    if (check.record->status == verdict.status) return;
     if (applied) {
+      if (check.record->status == verdict.status) return;
       env::log_event(env_.log(), verdict.status == model::kPassing ? Level::kDebug : Level::kWarn,
                      "agent.agentless", "Check is now " + verdict.status,
                      {{"node", check.record->node.view()}, {"check", check.record->check_id.view()}});
@@ -380,21 +380,17 @@ void Coordinator::set_status(const std::string& key, const Check& check, const V
 /// Each is conditional on the record that it was decided from, and servers of every feature level apply it.
 void Coordinator::write(const std::string& key, model::TxnOperations operations,
                         UniqueFunction<void(bool applied)> ended) {
-  ++writing_[key];
+  WriteLedger::Write entry = writes_.begin(key);
   ++own_writes_;
   server_.propose(model::TxnCommand{std::move(operations)}, {})
-      .then(lifetime_.guard(
-          [this, key, ended = std::move(ended)](const Result<model::Outcome>& outcome) mutable {
-            task_.report(outcome.status());
-            end_write(key);
-            if (!outcome.ok()) writes_from_ = now() + kWriteRetry;
-            ended(outcome.ok() && outcome->result);
-            if (--own_writes_ == kMaxOwnWrites / 2 && outcome.ok()) tick_in(Duration::zero());
-          }));
-}
-
-void Coordinator::end_write(const std::string& key) {
-  if (--writing_.at(key) == 0) writing_.erase(key);
+      .then(lifetime_.guard([this, entry = std::move(entry),
+                             ended = std::move(ended)](const Result<model::Outcome>& outcome) mutable {
+        task_.report(outcome.status());
+        writes_.end(entry, outcome.ok());
+        if (!outcome.ok()) writes_from_ = now() + kWriteRetry;
+        ended(outcome.ok() && outcome->result);
+        if (--own_writes_ == kMaxOwnWrites / 2 && outcome.ok()) tick_in(Duration::zero());
+      }));
 }
 
 }  // namespace discovery::agentless

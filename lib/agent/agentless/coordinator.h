@@ -15,6 +15,7 @@
 #include "lib/agent/agentless/judge.h"
 #include "lib/agent/agentless/quota.h"
 #include "lib/agent/agentless/roster.h"
+#include "lib/agent/agentless/write_ledger.h"
 #include "lib/agent/health/deadlines.h"
 #include "lib/cluster/server/server.h"
 #include "lib/foundation/base/lifetime.h"
@@ -62,7 +63,8 @@ class Coordinator {
 
   Async<model::Outcome> register_checks(model::AgentlessChange change, const Call& call);
   Async<model::Outcome> heartbeat(model::AgentlessChange change, const Call& call);
-  Async<model::Outcome> append(model::AgentlessChange change, const Call& call, UniqueFunction<void()> ended);
+  Async<model::Outcome> append(model::AgentlessChange change, const Call& call,
+                               UniqueFunction<void(bool committed)> ended);
   model::Outcome take_report(const model::CheckReport& report);
   std::vector<PendingCheck> list_pending();
   void judge(const model::CheckObservation& observation, const std::string& reporter);
@@ -77,7 +79,6 @@ class Coordinator {
   void set_may_reap(const std::string& key, bool may_reap);
   void write(const std::string& key, model::TxnOperations operations,
              UniqueFunction<void(bool applied)> ended);
-  void end_write(const std::string& key);
   void advance_roster();
   void hand_over();
   Duration now() const { return env_.clock().monotonic(); }
@@ -92,14 +93,16 @@ class Coordinator {
   Contact contact_;
   Duration next_transfer_;
   Duration decides_alone_from_{};  ///< then one server's result fails a check
-  Duration reaps_from_{};          ///< the last time at which it decided alone in a cluster of several voters
-  Duration writes_from_{};         ///< a pause after a failed write
+  /// The last time at which it resumed from a pause, or decided alone in a cluster of several voters.
+  Duration reaps_from_{};
+  Duration advanced_at_ = now();
+  Duration writes_from_{};  ///< a pause after a failed write
   std::unordered_map<std::string, Tracked> tracked_;
   std::set<std::string> pending_;  ///< keys; list_pending() removes the outdated ones
   health::Deadlines expiry_, reaping_;
-  std::map<std::string, Verdict> verdicts_;     ///< not yet proposed
-  std::map<std::string, std::size_t> writing_;  ///< the proposals in flight for each check
-  std::size_t own_writes_ = 0;                  ///< those of them that no caller waits for
+  std::map<std::string, Verdict> verdicts_;  ///< not yet proposed
+  WriteLedger writes_;
+  std::size_t own_writes_ = 0;  ///< in flight, and no caller waits for them
   Quota quota_{server_.store(), index_, policy_};
   const std::unique_ptr<env::Timer> timer_;
   env::BackgroundTask task_{env_, "agentless", "writing a check's result"};

@@ -206,6 +206,38 @@ TEST_CASE("results that full disks refuse still count", "[node][agentless]") {
   }
 }
 
+TEST_CASE("a write that commits after its timeout overrules no later result", "[node][agentless]") {
+  AgentlessFleet fleet;
+  const auto set_followers_disks = [&](const env::FileFaults& faults) {
+    for (const std::size_t step : {1U, 2U})
+      fleet.machine((fleet.leader + step) % 3).sim_files().set_faults(faults);
+  };
+  REQUIRE(fleet.enrol("a", R"("TTL": "10m")") == "200 ");
+  REQUIRE(fleet.write(fleet.leader, "agent/check/fail/service:a?note=down") == "200 ");
+  set_followers_disks({.capacity = 0});
+  while (fleet.write(fleet.leader, "kv/a", std::string(1U << 18, 'x')) == "200 true") continue;
+  CHECK_THAT(fleet.write(fleet.leader, "agent/check/pass/service:a"), mentions("may still commit"));
+  CHECK(fleet.write(fleet.leader, "agent/check/fail/service:a") != "200 ");
+  set_followers_disks({});
+  fleet.world.run_for(5s);
+  CHECK(fleet.health() == "c");
+
+  REQUIRE(fleet.write(fleet.leader, "agent/check/fail/service:a") == "200 ");
+  const Index index = fleet.checks(0).meta.index;
+  REQUIRE(fleet.write(fleet.leader, "agent/check/fail/service:a?note=unlogged") == "200 ");
+  CHECK(fleet.checks(0).meta.index == index);
+}
+
+TEST_CASE("a pause of the only server does not count toward a removal", "[node][agentless]") {
+  AgentlessFleet fleet({}, 1);
+  REQUIRE(fleet.enrol("a", R"("TTL": "9s", "DeregisterCriticalServiceAfter": "1m")") == "200 ");
+  fleet.world.run_for(1s);
+  fleet.world.pause(fleet.machine(0), 70s);
+  fleet.world.run_for(2min);
+  CHECK(fleet.health() == "c");
+  CHECK(fleet.becomes("", 15s));
+}
+
 TEST_CASE("a catalog write earns no quota from an agentless check", "[node][agentless]") {
   AgentlessFleet fleet([](agent::Config& config) { config.agentless.max_probes_per_second = 1; }, 1);
   const std::string probe = R"("TCP": "10.1.0.1:80", "Interval": )";
