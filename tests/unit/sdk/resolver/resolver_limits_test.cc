@@ -84,7 +84,11 @@ struct Detached {
   };
 };
 
-Detached count_down(int* left) {
+#ifdef __clang__
+__attribute__((no_sanitize("function")))  // clang 14 fails to compile this check for a coroutine
+#endif
+Detached
+count_down(int* left) {
   Resolver resolver(one_instance);
   while (*left > 0) {
     auto call = resolver.call_async(succeed);
