@@ -1,33 +1,25 @@
 #include "lib/agent/agentless/unchecked.h"
 
 #include <algorithm>
-#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "lib/agent/agentless/policy.h"
 #include "lib/agent/agentless/voters.h"
 #include "lib/cluster/state/agentless.h"
-#include "lib/foundation/base/strings.h"
+#include "lib/cluster/state/reads.h"
 #include "lib/foundation/env/log_tap.h"
 
 namespace discovery::agentless {
 namespace {
 
 bool has_healthy_esm(const state::Snapshot& state) {
-  bool found = false;
-  state.table<state::InstanceTable>().scan(state::table_key({"consul-esm", ""}), [&](const auto& instance) {
-    const std::string_view node_and_id = instance.key().substr(instance.key().find('\0') + 1);
-    const std::string_view node = node_and_id.substr(0, node_and_id.find('\0'));
-    bool is_healthy = true;
-    for (const std::string_view id : {std::string_view(), instance.value()->id.view()}) {
-      state.table<state::ServiceCheckTable>().scan(state::table_key({node, id, ""}), [&](const auto& check) {
-        is_healthy = is_healthy && check.value()->status != model::kCritical;
-      });
-    }
-    found = found || is_healthy;
-  });
-  return found;
+  model::ListServiceHealth query;
+  query.service = "consul-esm";
+  query.without_critical = true;
+  const auto instances = std::get<model::CheckServiceNodes>(state::evaluate(query, state)->value);
+  return std::any_of(instances.begin(), instances.end(),
+                     [&](const auto& instance) { return model::meets_health(query, instance.checks); });
 }
 
 /// The node shows that servers have run them. Gossip cannot, because it forgets failed servers.
@@ -91,7 +83,7 @@ void UncheckedMarker::sweep_slice() {
       return false;
     }
     const model::HealthCheck& check = *leaf.value();
-    const bool is_external = !base::equal_ignoring_case(check.node, model::kAgentlessNode);
+    const bool is_external = !state::is_agentless(check);
     if (is_external && !fails_external) return true;
     const auto defined =
         check.status != model::kCritical ? state::find_definition(state, check) : std::nullopt;

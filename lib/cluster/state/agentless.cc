@@ -18,10 +18,6 @@ namespace {
 using model::AgentlessChange;
 using model::kAgentlessNode;
 
-bool is_agentless(const model::HealthCheck& check) {
-  return base::equal_ignoring_case(check.node, kAgentlessNode);
-}
-
 std::string definition_row(std::string_view check_id) { return "discovery/check/" + lower(check_id); }
 
 /// Without what the record has.
@@ -126,6 +122,10 @@ Status check_id_holder(const model::ServiceInstance& holder, const model::Servic
           "the service ID " + base::go_quote(wanted.id) + " is in use by " +
               (same_name ? "the instance at " + holder.address : "another service") +
               "; choose an ID that is unique in the datacenter, or deregister that instance"};
+}
+
+bool is_agentless(const model::HealthCheck& check) {
+  return base::equal_ignoring_case(check.node, kAgentlessNode);
 }
 
 bool has_agentless_services(const Snapshot& state) {

@@ -40,6 +40,7 @@ model::ServicePtr agentless_target(const auto& state, const model::AgentlessChan
 }
 /// @}
 
+bool is_agentless(const model::HealthCheck& check);
 bool has_agentless_services(const Snapshot& state);
 
 /// A check for the servers to run.
