@@ -29,6 +29,7 @@ void ClusterChecks::start() {
 Status ClusterChecks::health() const {
   if (Status status = coordinator_ ? coordinator_->health() : Status(); !status.ok()) return status;
   if (Status status = index_.health(); !status.ok()) return status;
+  if (Status status = coordinator_ ? coordinator_->restrictions() : Status(); !status.ok()) return status;
   if (!are_external_checks_released(server_.store().snapshot())) return {};
   return {Code::kFailedPrecondition,
           "external checks would keep their statuses if no server ran them. Unless you are turning the "

@@ -23,6 +23,7 @@ class Contact {
   /// A follower has reported, at the time of the last advance().
   void note_report() noexcept { heard_at_ = advanced_at_; }
 
+  Duration advanced_at() const noexcept { return advanced_at_; }
   /// Heartbeats may be on their way, so no deadline may end now.
   bool is_interrupted() const noexcept { return deficit_ > Duration::zero(); }
   /// Deadlines count from this time at the earliest.

@@ -9,6 +9,7 @@
 #include "lib/agent/agentless/voters.h"
 #include "lib/agent/local/local_state.h"
 #include "lib/foundation/base/deadline.h"
+#include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/msgpack.h"
 #include "lib/foundation/env/log_tap.h"
 #include "lib/model/agent/agent_terms.h"
@@ -77,6 +78,7 @@ void Coordinator::on_check(const std::string& key, const Check* check) {
     known_since = now();
     tracked_.erase(known);
     verdicts_.erase(key);
+    restricted_.erase(key);
     expiry_.clear(key);
     reaping_.clear(key);
   }
@@ -87,6 +89,7 @@ void Coordinator::on_check(const std::string& key, const Check* check) {
   if (added) {
     entry->second.judge = {check->spec, record, known_since};
     entry->second.may_reap = !check->is_external && !check->spec.runs();
+    if (check->defined > inherited_up_to_) entry->second.heard_at = now();
   }
 
   const bool can_expire =
@@ -162,6 +165,7 @@ Async<model::Outcome> Coordinator::heartbeat(AgentlessChange change, const Call&
   if (!check || check->spec.ttl <= Duration::zero()) return model::check_has_no_ttl(change.id);
   expiry_.set(key, base::deadline_after(now(), check->spec.ttl));
   Tracked& tracked = tracked_.at(key);
+  tracked.heard_at = now();
   tracked.extended = false;
   set_may_reap(key, change.status == model::kCritical);
   change.output =
@@ -233,7 +237,10 @@ void Coordinator::judge(const model::CheckObservation& observation, const std::s
   Judge& judge = entry->second.judge;
   const bool decides_alone = now() >= decides_alone_from_;
   if (auto verdict = judge.take(observation, reporter, {*record->value(), roster_, now(), decides_alone})) {
-    set_may_reap(key, verdict->status == model::kCritical && !verdict->is_restricted);
+    const bool fails = verdict->status == model::kCritical;
+    set_may_reap(key, fails && !verdict->is_restricted);
+    restricted_.erase(key);
+    if (fails && verdict->is_restricted) restricted_.insert(key);
     verdicts_[key] = *std::move(verdict);
   }
   if (judge.is_pending(*record->value())) pending_.insert(key);
@@ -261,7 +268,7 @@ bool Coordinator::is_news(const std::string& key, const model::HealthCheck& reco
 // --- the leader's own writes -------------------------------------------------------------------------------
 
 void Coordinator::advance_roster() {
-  if (now() - std::exchange(advanced_at_, now()) >= Contact::kOutage) reaps_from_ = now();
+  if (now() - contact_.advanced_at() >= Contact::kOutage) reaps_from_ = now();
   roster_.advance(now(), server_.log().peer_addresses().size());
   bool expects_reports = true;
   if (roster_.reporters() < 2) {
@@ -277,6 +284,16 @@ void Coordinator::advance_roster() {
 Status Coordinator::health() const {
   if (!contact_.is_unreliable()) return {};
   return {Code::kUnavailable, "other servers do not reach the leader reliably, so checks fail late or never"};
+}
+
+Status Coordinator::restrictions() const {
+  if (restricted_.empty()) return {};
+  const model::HealthCheck& check = *tracked_.at(*restricted_.begin()).record;
+  return {Code::kFailedPrecondition,
+          "failed checks with an address outside a server's allowed networks, whose instances are not "
+          "removed: " +
+              std::to_string(restricted_.size()) + ", such as " + base::go_quote(check.check_id) +
+              " on node " + check.node.str()};
 }
 
 void Coordinator::hand_over() {
@@ -341,8 +358,11 @@ void Coordinator::reap(const std::string& key) {
   const std::optional<Check> check = find_tracked(key);
   if (!check || !is_reapable(*check)) return;
   const Duration counted_from = std::max(contact_.restored_at(), reaps_from_);
-  if (const Duration due = base::deadline_after(counted_from, reap_after(*check)); due > now())
-    return reaping_.set(key, due);
+  Duration due = base::deadline_after(counted_from, reap_after(*check));
+  // A passing heartbeat may have been lost then, so wait for the next.
+  if (tracked_.at(key).heard_at < counted_from)
+    due = std::max(due, base::deadline_after(counted_from, check->spec.ttl));
+  if (due > now()) return reaping_.set(key, due);
   reaping_.set(key, now() + kWriteRetry);
   if (writes_.is_in_flight(key)) return;
   const model::HealthCheck& record = *check->record;

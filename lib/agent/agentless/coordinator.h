@@ -46,6 +46,8 @@ class Coordinator {
   void on_check(const std::string& key, const Check* check);
   /// Why checks may fail late or never.
   Status health() const;
+  /// Fails while the allowed networks keep the servers from confirming a failure; see Verdict.
+  Status restrictions() const;
   /// \name See server::ServerChecks
   /// @{
   Async<model::Outcome> carry_out(model::AgentlessChange change, const Call& call);
@@ -56,7 +58,8 @@ class Coordinator {
   struct Tracked : Definition {
     Judge judge{};
     Duration written_at{};
-    bool extended = false;  ///< its TTL has had its grace since the last heartbeat
+    Duration heard_at = Duration::min();  ///< its definition or last heartbeat, if in this term
+    bool extended = false;                ///< its TTL has had its grace since the last heartbeat
     /// Its latest verdict or heartbeat is an unrestricted failure, whether or not that could be written.
     bool may_reap = false;
   };
@@ -93,12 +96,13 @@ class Coordinator {
   Contact contact_;
   Duration next_transfer_;
   Duration decides_alone_from_{};  ///< then one server's result fails a check
-  /// The last time at which it resumed from a pause, or decided alone in a cluster of several voters.
-  Duration reaps_from_{};
-  Duration advanced_at_ = now();
+  /// The last time at which it took office, resumed from a pause, or decided alone among several voters.
+  Duration reaps_from_ = now();
+  const Index inherited_up_to_ = server_.store().snapshot().last_index();
   Duration writes_from_{};  ///< a pause after a failed write
   std::unordered_map<std::string, Tracked> tracked_;
-  std::set<std::string> pending_;  ///< keys; list_pending() removes the outdated ones
+  std::set<std::string> pending_;     ///< keys; list_pending() removes the outdated ones
+  std::set<std::string> restricted_;  ///< keys whose latest verdict is a restricted failure
   health::Deadlines expiry_, reaping_;
   std::map<std::string, Verdict> verdicts_;  ///< not yet proposed
   WriteLedger writes_;

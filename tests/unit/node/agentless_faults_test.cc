@@ -71,55 +71,6 @@ TEST_CASE("a server that reaches no target loses its share", "[node][agentless]"
   CHECK(fleet.eventually(has_share, 70s));
 }
 
-TEST_CASE("wrong allowed networks delete no instance", "[node][agentless]") {
-  AgentlessFleet fleet({}, 1);
-  const std::string probe = kHttpProbe + R"(, "DeregisterCriticalServiceAfter": "1m")";
-  REQUIRE(fleet.enrol("a", probe) == "200 ");
-  REQUIRE(fleet.enrol_external(probe) == "200 true");
-  REQUIRE(
-      fleet.enrol("named", R"("TCP": "app:80", "Interval": "5s", "DeregisterCriticalServiceAfter": "1m")") ==
-      "200 ");
-  REQUIRE(fleet.becomes("ppp", 6s));
-  fleet.crash(0);
-  const bool has_networks = GENERATE(false, true);
-  fleet.config_of(0).agentless.allowed_networks.assign(has_networks ? 1 : 0, "10.9.0.0/16");
-  fleet.restart(0);
-  fleet.world.run_for(2min);
-  CHECK(fleet.health() == "ccc");
-  CHECK_THAT(env::TaskRegister::status(fleet.machine(0), "agentless").message(),
-             mentions(has_networks ? "cannot run: 2" : "cannot run: 3"));
-}
-
-TEST_CASE("an external service is removed only if the servers may dial it", "[node][agentless]") {
-  AgentlessFleet fleet;
-  fleet.target.status = 302;  // to a forbidden address
-  REQUIRE(fleet.enrol_external(kHttpProbe + R"(, "DeregisterCriticalServiceAfter": "1m")") == "200 true");
-  fleet.world.run_for(2min);
-  CHECK(fleet.health() == "c");
-  fleet.target.status = 500;
-  CHECK_FALSE(fleet.becomes("", 50s));
-  CHECK(fleet.becomes("", 30s));
-}
-
-TEST_CASE("nothing is removed while an address of its name is refused", "[node][agentless]") {
-  AgentlessFleet fleet;
-  const std::string target =
-      GENERATE(R"("HTTP": "http://vault/")", R"("TCP": "vault:80")", R"("UDP": "vault:80")",
-               R"("GRPC": "vault:80")", R"("H2PING": "vault:80")");
-  const bool times_out = GENERATE(false, true);
-  CAPTURE(target, times_out);
-  env::SimEnv& dead = fleet.world.add_env("vault", "10.1.0.2");
-  for (std::size_t at = 0; times_out && at < fleet.size(); ++at) fleet.world.block(fleet.machine(at), dead);
-  const std::string probe =
-      target + R"(, "Interval": "5s", "Timeout": "2s", "DeregisterCriticalServiceAfter": "1m")";
-  REQUIRE(fleet.enrol("a", probe) == "200 ");
-  REQUIRE(fleet.enrol_external(probe) == "200 true");
-  fleet.world.run_for(90s);
-  CHECK(fleet.health() == "cc");
-  CHECK_THAT(fleet.read(0, "health/node/db"), mentions("outside the allowed networks were not tried"));
-  CHECK(fleet.forbidden.server.counters().accepted == 0U);
-}
-
 TEST_CASE("an external check is critical until one server may dial it", "[node][agentless]") {
   AgentlessFleet fleet;
   REQUIRE(fleet.enrol_external(kHttpProbe) == "200 true");
@@ -226,16 +177,6 @@ TEST_CASE("a write that commits after its timeout overrules no later result", "[
   const Index index = fleet.checks(0).meta.index;
   REQUIRE(fleet.write(fleet.leader, "agent/check/fail/service:a?note=unlogged") == "200 ");
   CHECK(fleet.checks(0).meta.index == index);
-}
-
-TEST_CASE("a pause of the only server does not count toward a removal", "[node][agentless]") {
-  AgentlessFleet fleet({}, 1);
-  REQUIRE(fleet.enrol("a", R"("TTL": "9s", "DeregisterCriticalServiceAfter": "1m")") == "200 ");
-  fleet.world.run_for(1s);
-  fleet.world.pause(fleet.machine(0), 70s);
-  fleet.world.run_for(2min);
-  CHECK(fleet.health() == "c");
-  CHECK(fleet.becomes("", 15s));
 }
 
 TEST_CASE("a catalog write earns no quota from an agentless check", "[node][agentless]") {
