@@ -88,8 +88,8 @@ Async<std::vector<model::KeyringReport>> Control::change_keys(model::KeyOrder or
 }
 
 /// A server that is alone is its own cluster.
-Async<model::ClusterState> Control::cluster(Call call) {
-  if (parts_.servers != nullptr) return parts_.servers->cluster(std::move(call));
+Async<model::ClusterState> Control::cluster(Call call, Consistency consistency) {
+  if (parts_.servers != nullptr) return parts_.servers->cluster(std::move(call), consistency);
   if (!call.datacenter.empty() && call.datacenter != parts_.config.datacenter) return model::no_path();
   const server::ReplicatedLog& log = parts_.server->log();
   const model::AgentSelf& self = parts_.identity.self;

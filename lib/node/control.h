@@ -56,7 +56,7 @@ class Control final : public model::AgentControl {
   Async<Unit> join(std::string address, bool wan, Call call) override;
   Async<Unit> force_leave(std::string node, bool prune, bool wan, Call call) override;
   Async<std::vector<model::KeyringReport>> change_keys(model::KeyOrder order, Call call) override;
-  Async<model::ClusterState> cluster(Call call) override;
+  Async<model::ClusterState> cluster(Call call, Consistency consistency) override;
   Async<Unit> remove_server(std::string id, std::string address, Call call) override;
   Async<Unit> transfer_leadership(std::string id, Call call) override;
   Async<model::ReplicationStatus> replication(Call call) override;

@@ -14,8 +14,8 @@ Async<model::ReplicationStatus> AuditedCalls::replication(Call call) {
   return perform(call, {}, [&] { return inner_.replication(call); });
 }
 
-Async<model::ClusterState> AuditedCalls::cluster(Call call) {
-  return perform(call, {}, [&] { return inner_.cluster(call); });
+Async<model::ClusterState> AuditedCalls::cluster(Call call, Consistency consistency) {
+  return perform(call, {}, [&] { return inner_.cluster(call, consistency); });
 }
 
 Async<Unit> AuditedCalls::remove_server(std::string id, std::string address, Call call) {

@@ -23,7 +23,7 @@ class AuditedCalls final : public ServerCalls {
   model::LogStanding standing() override { return inner_.standing(); }
   Async<std::vector<model::DatacenterPlaces>> datacenters() override { return inner_.datacenters(); }
   Async<model::ReplicationStatus> replication(Call call) override;
-  Async<model::ClusterState> cluster(Call call) override;
+  Async<model::ClusterState> cluster(Call call, Consistency consistency) override;
   Async<Unit> remove_server(std::string id, std::string address, Call call) override;
   Async<Unit> transfer_leadership(std::string id, Call call) override;
   Async<Unit> fire_event(std::string name, std::string message, Call call) override;

@@ -10,7 +10,6 @@
 #include "lib/cluster/rpc/snapshots.h"
 #include "lib/foundation/base/and_then.h"
 #include "lib/foundation/base/strings.h"
-#include "lib/model/call_origin.h"
 
 namespace discovery::rpc {
 namespace {
@@ -200,9 +199,8 @@ void write_judgement(MsgpackWriter& writer, const model::ClusterState& cluster) 
 template <class Write>
 void show_servers(ServerCalls& server, Received arguments, Replied done, Write write) {
   with_arguments<ReadOptions>(arguments, std::move(done), [&](const ReadOptions& options, Replied then) {
-    Call call = call_of(options);
-    if (options.consistent) call.stop = model::origin_mark(model::CallOrigin::kConsistentCluster);
-    reply_with(server.cluster(std::move(call)), std::move(then), write);
+    const Consistency consistency = options.consistent ? Consistency::kConsistent : Consistency::kStale;
+    reply_with(server.cluster(call_of(options), consistency), std::move(then), write);
   });
 }
 
@@ -440,9 +438,9 @@ Call RemoteCalls::complete(Call call) const {
   return call;
 }
 
-Async<model::ClusterState> RemoteCalls::cluster(Call call) {
+Async<model::ClusterState> RemoteCalls::cluster(Call call, Consistency consistency) {
   ReadOptions options = options_of(complete(call));
-  options.consistent = model::has_origin(call, model::CallOrigin::kConsistentCluster);
+  options.consistent = consistency == Consistency::kConsistent;
   options.stale = !options.consistent;
   return base::and_then<model::ClusterState>(
       client_.call("Operator.AutopilotState", codec::to_msgpack(options), call),

@@ -24,7 +24,7 @@ class ClusterCalls {
   virtual ~ClusterCalls() = default;
 
   /// kUnavailable.
-  virtual Async<model::ClusterState> cluster(Call call) = 0;
+  virtual Async<model::ClusterState> cluster(Call call, Consistency consistency) = 0;
   /// Takes a server out of the cluster, by its id or by its address. kInternal with Consul's text.
   virtual Async<Unit> remove_server(std::string id, std::string address, Call call) = 0;
   /// Lets another server lead, as model::AgentControl says.
@@ -68,7 +68,7 @@ class RemoteCalls final : public ClusterCalls {
  public:
   RemoteCalls(env::Env& env, Client& client) : env_(env), client_(client) {}
 
-  Async<model::ClusterState> cluster(Call call) override;
+  Async<model::ClusterState> cluster(Call call, Consistency consistency) override;
   Async<Unit> remove_server(std::string id, std::string address, Call call) override;
   Async<Unit> transfer_leadership(std::string id, Call call) override;
   Async<Unit> fire_event(std::string name, std::string message, Call call) override;

@@ -92,8 +92,9 @@ class AgentControl {
   /// Changes or lists the keys of gossip, in the pool of all datacenters first. What went wrong is in the
   /// reports.
   virtual Async<std::vector<KeyringReport>> change_keys(KeyOrder order, Call call) = 0;
-  /// The servers that agree with each other, as one of them sees it. kUnavailable.
-  virtual Async<ClusterState> cluster(Call call) = 0;
+  /// The servers that agree with each other, as one of them sees it; with kConsistent, a confirmed leader.
+  /// kUnavailable.
+  virtual Async<ClusterState> cluster(Call call, Consistency consistency) = 0;
   /// Takes a server out of the cluster, by its id or its address. kNotFound with Consul's text; kUnavailable.
   virtual Async<Unit> remove_server(std::string id, std::string address, Call call) = 0;
   /// Lets another server lead, that with the id if it is not empty. kNotFound with Consul's text;

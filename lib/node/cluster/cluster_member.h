@@ -145,7 +145,7 @@ class ClusterMember final : public server::Neighbours, public rpc::ServerCalls {
   model::LogStanding standing() override;
   Async<model::ReplicationStatus> replication(Call call) override;
   Async<acl::Uses> learn(Duration duration, bool alone, Call call) override;
-  Async<model::ClusterState> cluster(Call call) override;
+  Async<model::ClusterState> cluster(Call call, Consistency consistency) override;
   Async<Unit> fire_event(std::string name, std::string message, Call call) override;
   Async<std::vector<model::KeyringReport>> change_keys(model::KeyOrder order, Call call) override;
   Async<std::vector<model::DatacenterPlaces>> datacenters() override;

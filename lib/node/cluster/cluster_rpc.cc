@@ -2,7 +2,6 @@
 
 #include "lib/agent/local/event_codec.h"
 #include "lib/foundation/base/and_then.h"
-#include "lib/model/call_origin.h"
 #include "lib/node/cluster/cluster_member.h"
 
 namespace discovery::node {
@@ -12,13 +11,12 @@ Status no_pools() { return {Code::kUnavailable, "this server has not joined a go
 
 }  // namespace
 
-Async<model::ClusterState> ClusterMember::cluster(Call call) {
-  const bool consistent = model::has_origin(call, model::CallOrigin::kConsistentCluster);
+Async<model::ClusterState> ClusterMember::cluster(Call call, Consistency consistency) {
   return base::and_then_at_once<model::ClusterState>(
-      await_addressee(call, consistent),
-      [this, call, consistent](rpc::Client* other) -> Async<model::ClusterState> {
-        if (other != nullptr) return at(*other).cluster(call);
-        if (!consistent) return *server_->cluster();
+      await_addressee(call, consistency == Consistency::kConsistent),
+      [this, call, consistency](rpc::Client* other) -> Async<model::ClusterState> {
+        if (other != nullptr) return at(*other).cluster(call, consistency);
+        if (consistency != Consistency::kConsistent) return *server_->cluster();
         return base::and_then<model::ClusterState>(log_->read_barrier(),
                                                    [this](Unit) { return *server_->cluster(); });
       });

@@ -19,9 +19,9 @@ Async<T> GuardedCalls::with(const Call& call, acl::Use right, std::function<Asyn
                            });
 }
 
-Async<model::ClusterState> GuardedCalls::cluster(Call call) {
+Async<model::ClusterState> GuardedCalls::cluster(Call call, Consistency consistency) {
   return with<model::ClusterState>(call, {.resource = Resource::kOperator, .access = Access::kRead},
-                                   [this, call] { return calls_.cluster(call); });
+                                   [this, call, consistency] { return calls_.cluster(call, consistency); });
 }
 
 Async<Unit> GuardedCalls::remove_server(std::string id, std::string address, Call call) {

@@ -29,7 +29,7 @@ class GuardedCalls final : public rpc::ServerCalls {
     return calls_.replication(std::move(call));
   }
   /// @}
-  Async<model::ClusterState> cluster(Call call) override;
+  Async<model::ClusterState> cluster(Call call, Consistency consistency) override;
   Async<Unit> remove_server(std::string id, std::string address, Call call) override;
   Async<Unit> transfer_leadership(std::string id, Call call) override;
   Async<Unit> fire_event(std::string name, std::string message, Call call) override;

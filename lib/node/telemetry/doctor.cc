@@ -133,7 +133,7 @@ Async<std::vector<model::Finding>> Doctor::diagnose(const Call& call) {
                    done = std::move(done)](const Result<model::ClusterState>& cluster) mutable {
       done(to_findings(diagnosis::diagnose({std::move(agents), raft_facts(cluster, time)}, time)));
     };
-    parts_.control.cluster(bounded).then(std::move(finish));
+    parts_.control.cluster(bounded, Consistency::kStale).then(std::move(finish));
   });
 }
 
@@ -164,8 +164,8 @@ void Doctor::check() {
   }
   for (std::size_t other = 1; other < agents.size(); ++other) agents[other].conditions.clear();
   // A server answers this from its own state, at once.
-  parts_.control.cluster({}).then(
-      [this, agents = std::move(agents)](const Result<model::ClusterState>& cluster) mutable {
+  parts_.control.cluster({}, Consistency::kStale)
+      .then([this, agents = std::move(agents)](const Result<model::ClusterState>& cluster) mutable {
         report(diagnosis::diagnose({std::move(agents), raft_facts(cluster, now())}, now()));
       });
 }

@@ -17,7 +17,9 @@ struct Piloted : Fleet {
     for (std::size_t i = 0; i < size(); ++i) order.push_back((first + i) % size());
   }
 
-  model::ClusterState view(std::size_t at) { return *wait_for(agent(at).control().cluster({})); }
+  model::ClusterState view(std::size_t at) {
+    return *wait_for(agent(at).control().cluster({}, Consistency::kStale));
+  }
   std::size_t voters(std::size_t at) { return view(at).voters.size(); }
   /// The names of the servers that `at` reports as unhealthy, each followed by a space.
   std::string unhealthy(std::size_t at) {

@@ -123,7 +123,7 @@ TEST_CASE("operators see and change the cluster through a client agent", "[node]
   REQUIRE(fleet.put(client, "a", "saved").ok());
   fleet.world.run_for(5s);
   model::AgentControl& control = fleet.agent(client).control();
-  const auto cluster = fleet.wait_for(control.cluster({}));
+  const auto cluster = fleet.wait_for(control.cluster({}, Consistency::kStale));
   REQUIRE(cluster.ok());
   CHECK(cluster->failure_tolerance() == 1);
   CHECK(cluster->leader()->log.index > 0);

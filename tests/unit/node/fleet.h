@@ -136,7 +136,7 @@ class Fleet {
   std::string cluster_defect() {
     for (std::size_t at = 0; at < servers_; ++at) {
       const std::string where = "at " + machine(at).name() + ": ";
-      const auto cluster = wait_for(agent(at).control().cluster({}));
+      const auto cluster = wait_for(agent(at).control().cluster({}, Consistency::kStale));
       if (!cluster.ok()) return where + cluster.status().message();
       if (cluster->servers.size() != servers_) return where + "wrong number of servers";
       for (std::size_t peer = 0; peer < servers_; ++peer) {

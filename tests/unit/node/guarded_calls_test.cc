@@ -40,7 +40,7 @@ TEST_CASE("guarded calls: nobody has a server change or tell anything without th
     Call call;
     call.token = token;
     INFO(token);
-    CHECK(code(guarded.cluster(call)) == expected);
+    CHECK(code(guarded.cluster(call, Consistency::kStale)) == expected);
     CHECK(code(guarded.remove_server("x", "", call)) == expected);
     CHECK(code(guarded.transfer_leadership("x", call)) == expected);
     CHECK(code(guarded.fire_event("deploy", "", call)) == expected);

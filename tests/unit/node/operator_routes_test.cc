@@ -40,7 +40,7 @@ TEST_CASE_METHOD(OperatedFleet, "Operator requests at a follower outlast a dead 
   crash(leader);
   model::AgentControl& control = agent(follower).control();
   SECTION("the replication status") { CHECK(wait_for(control.replication({})).ok()); }
-  SECTION("the autopilot state") { CHECK(wait_for(control.cluster({})).ok()); }
+  SECTION("the autopilot state") { CHECK(wait_for(control.cluster({}, Consistency::kStale)).ok()); }
   SECTION("removing the dead server") { CHECK(wait_for(control.remove_server(dead, {}, {})).ok()); }
 }
 

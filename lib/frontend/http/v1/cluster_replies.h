@@ -21,7 +21,7 @@ void with_cluster(const Request& request, Reply reply, Then then) {
   if (control == nullptr)
     return std::move(reply).text(
         501, std::string(request.path) + " is not available: the agent has no control interface");
-  control->cluster(request.call())
+  control->cluster(request.call(), Consistency::kStale)
       .then([reply = std::move(reply),
              then = std::move(then)](const Result<model::ClusterState>& cluster) mutable {
         cluster.ok() ? then(std::move(reply), *cluster) : std::move(reply).fail(cluster.status());

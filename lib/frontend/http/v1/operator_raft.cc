@@ -10,7 +10,6 @@
 #include "lib/frontend/http/request.h"
 #include "lib/frontend/http/v1/cluster_replies.h"
 #include "lib/frontend/http/v1/routes.h"
-#include "lib/model/call_origin.h"
 #include "lib/model/cluster/cluster.h"
 #include "lib/model/errors.h"
 
@@ -67,26 +66,26 @@ void send_with_leader(Context& context, const Call& call, Reply reply, const mod
   if (cluster.leader() != nullptr || patience <= Duration::zero())
     return send_raft_servers(std::move(reply), cluster);
   context.later.run_after(kLeaderPoll, [&context, call, patience, held = std::move(reply)]() mutable {
-    context.around.control->cluster(call).then([&context, call, patience, answer = std::move(held)](
-                                                   const Result<model::ClusterState>& again) mutable {
-      if (!again.ok()) return std::move(answer).fail(again.status());
-      send_with_leader(context, call, std::move(answer), *again, patience - kLeaderPoll);
-    });
+    context.around.control->cluster(call, Consistency::kStale)
+        .then([&context, call, patience,
+               answer = std::move(held)](const Result<model::ClusterState>& again) mutable {
+          if (!again.ok()) return std::move(answer).fail(again.status());
+          send_with_leader(context, call, std::move(answer), *again, patience - kLeaderPoll);
+        });
   });
 }
 
 /// A consistent read goes first: it waits for a leader, and makes the request fail without a quorum even at
 /// servers of 0.3, which always return their own view.
-void send_confirmed(Context& context, Call call, Reply reply) {
+void send_confirmed(Context& context, const Call& call, Reply reply) {
   model::Read read;
   read.call = call;
   read.consistency = Consistency::kConsistent;
-  call.stop = model::origin_mark(model::CallOrigin::kConsistentCluster);
   context.backend.query(model::GetAutopilotConfig{}, std::move(read))
       .then([&context, call, held = std::move(reply)](const Result<model::Answer>& confirmed) mutable {
         if (!confirmed.ok()) return std::move(held).fail(confirmed.status());
-        context.around.control->cluster(call).then(
-            [answer = std::move(held)](const Result<model::ClusterState>& cluster) mutable {
+        context.around.control->cluster(call, Consistency::kConsistent)
+            .then([answer = std::move(held)](const Result<model::ClusterState>& cluster) mutable {
               if (!cluster.ok()) return std::move(answer).fail(cluster.status());
               if (cluster->leader() == nullptr) return std::move(answer).fail(model::no_leader());
               send_raft_servers(std::move(answer), *cluster);

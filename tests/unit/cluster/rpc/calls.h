@@ -28,7 +28,7 @@ struct Facts final : ServerCalls {
   explicit Facts(server::Server& its_server) : server(its_server) {}
 
   model::LogStanding standing() override { return {3ms, 7, 11}; }
-  Async<model::ClusterState> cluster(Call) override {
+  Async<model::ClusterState> cluster(Call, Consistency) override {
     model::ClusterServer one{.id = "1", .name = "one", .address = "10.0.0.1:8300"};
     one.status = 1;
     one.leads = one.votes = one.healthy = true;

@@ -218,7 +218,8 @@ void Story::restart_in_turn(std::size_t slowest) {
     if (!fleet_.world.run_until([&] { return *stopped; }, 10s)) return fail(name_of(at) + " does not stop");
     crash(at);
     work_for(at == slowest ? 20s : 500ms);
-    const auto cluster = fleet_.wait_for(fleet_.agent((at + 1) % kServers).control().cluster({}));
+    const auto cluster =
+        fleet_.wait_for(fleet_.agent((at + 1) % kServers).control().cluster({}, Consistency::kStale));
     if (!cluster.ok() || cluster->voters.size() != kServers)
       return fail(name_of(at) + " lost its vote in a rolling restart");
     heal(at);
@@ -288,7 +289,7 @@ void Story::fill_leaders_disk(std::size_t via) {
   };
   if (!fleet_.eventually(is_replaced, 20s)) return fail("a leader with a full disk keeps leading");
   const auto is_unhealthy = [&] {
-    const auto cluster = fleet_.wait_for(fleet_.agent(follower).control().cluster({}));
+    const auto cluster = fleet_.wait_for(fleet_.agent(follower).control().cluster({}, Consistency::kStale));
     return cluster.ok() && std::all_of(cluster->servers.begin(), cluster->servers.end(),
                                        [&](const auto& each) { return each.healthy == (each.id != id); });
   };
