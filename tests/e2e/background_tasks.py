@@ -126,15 +126,19 @@ def register_and_revoke(node, service):
     node.write(f"acl/token/{token['AccessorID']}", method="DELETE")
 
 
+def check_name_is_hidden(node, name):
+    node.write("acl/policy", {"Name": "doctor", "Rules": 'operator = "read"'})
+    operator = node.write("acl/token", {"Policies": [{"Name": "doctor"}]})["SecretID"]
+    expect("who sees the name", [name in node.ask("GET", "operator/doctor", token=each).text for each in ("root", operator)],
+           [True, False])
+
+
 def break_sync():
     node, service = Node(acl=ACL), {"Name": "web", "Check": {"TTL": "1h", "Status": "passing"}}
     register_and_revoke(node, service)
     node.write("agent/check/fail/service:web")
     yield node
-    node.write("acl/policy", {"Name": "doctor", "Rules": 'operator = "read"'})
-    operator = node.write("acl/token", {"Policies": [{"Name": "doctor"}]})["SecretID"]
-    expect("who sees the name", ["service web" in node.ask("GET", "operator/doctor", token=each).text
-                                 for each in ("root", operator)], [True, False])
+    check_name_is_hidden(node, "service web")
     node.write("agent/service/register", service)
     yield node
 
@@ -200,11 +204,12 @@ def break_upkeep():
 
 
 def break_agentless():
-    node = Node(agentless={"enabled": True})
+    node = Node(acl=ACL, agentless={"enabled": True})
     node.write("catalog/register", {"Node": "db", "Address": "127.0.2.3", "NodeMeta": {"external-node": "true"}})
     check = {"Node": "db", "CheckID": "port", "Name": "port", "Definition": {"TCP": "127.0.2.3:5432", "Interval": "1s"}}
     node.write("txn", [{"Check": {"Verb": "set", "Check": check}}])
     yield node
+    check_name_is_hidden(node, "node db")
     node.write("catalog/deregister", {"Node": "db"})
     yield node
 

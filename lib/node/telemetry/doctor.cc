@@ -1,6 +1,7 @@
 #include "lib/node/telemetry/doctor.h"
 
 #include <algorithm>
+#include <array>
 #include <functional>
 #include <string>
 #include <string_view>
@@ -79,13 +80,38 @@ std::string cluster_conflict(const Pools* pools, const server::Server* server) {
   return conflict;
 }
 
-/// These details can name services, config entries or keys.
+/// Other details can name services, checks, config entries or keys.
 void drop_names(diagnosis::Condition& condition) {
   using enum diagnosis::Symptom;
-  for (const auto symptom : {kCatalogSync, kReplication, kPeering, kLeaderWrites, kProxy, kReload, kExtension,
-                             kKeyServer, kHistorySize, kOtherTask}) {
-    if (condition.symptom == symptom) condition.detail.clear();
-  }
+  constexpr std::array kNameless{kAgentCertificate,
+                                 kAgentCa,
+                                 kIssuedCertificate,
+                                 kMeshRoot,
+                                 kMeshIntermediate,
+                                 kDisk,
+                                 kBackup,
+                                 kAudit,
+                                 kOpenApi,
+                                 kPlainApi,
+                                 kOpenRpc,
+                                 kRpcWithoutAcls,
+                                 kUnverifiedServers,
+                                 kOpenGossip,
+                                 kRemoteScripts,
+                                 kOtherCluster,
+                                 kNoBackups,
+                                 kDnsWithoutToken,
+                                 kServerCalls,
+                                 kJoin,
+                                 kFiles,
+                                 kEnrolment,
+                                 kMeshCa,
+                                 kRaftSnapshot,
+                                 kTelemetry,
+                                 kTlsFiles,
+                                 kLogFile,
+                                 kStateSize};
+  if (std::ranges::count(kNameless, condition.symptom) == 0) condition.detail.clear();
 }
 
 std::vector<model::Finding> to_findings(const std::vector<diagnosis::Problem>& problems) {
