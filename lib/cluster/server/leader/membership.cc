@@ -358,6 +358,8 @@ void Membership::settle_servers() {
   }
   const std::string& self = parts_.log.node().core().options().id;
   if (const auto step = next_change(cluster, known, self)) {
+    // Every release with cluster IDs has this level, so such a server needs no check of its level.
+    static_assert(model::kFeatureLevel == 7, "also check the level of servers that have the cluster's ID");
     const bool has_own_id = std::ranges::any_of(known, [&](const KnownServer& server) {
       return server.agent.id == step->id && !server.agent.cluster.empty() &&
              server.agent.cluster == parts_.neighbours.cluster_id();
