@@ -76,7 +76,7 @@ struct UpdateCoordinatesCommand {
   std::vector<NodeCoordinate> updates;
 };
 
-/// The keys from which a rollback was planned. They must be unchanged when it is applied.
+/// The keys from which a rollback was planned. The state machine does not compare them.
 struct RollbackRange {
   std::string key{};
   bool prefix = false;

@@ -10,11 +10,14 @@ namespace {
 
 constexpr std::size_t kMaxComparedRows = 16384;
 
-std::string instance_order(const CheckServiceNode& row) {
-  return base::to_lower(row.node->name) + '\0' + base::to_lower(row.service->id);
-}
-
 }  // namespace
+
+std::string instance_key(const CheckServiceNode& row) {
+  std::string key = base::to_lower(row.node->name);
+  key += '\0';
+  key += base::to_lower(row.service->id);
+  return key;
+}
 
 std::optional<HealthEdits> find_edits(const CheckServiceNodes& before, const CheckServiceNodes& after,
                                       std::size_t limit) {
@@ -38,7 +41,7 @@ std::optional<HealthEdits> find_edits(const CheckServiceNodes& before, const Che
         ++at;
         continue;
       }
-      order = instance_order(*old_row).compare(instance_order(*new_row));
+      order = instance_key(*old_row).compare(instance_key(*new_row));
     }
     if (changes_left-- == 0) return std::nullopt;
     if (found.edits.empty() || found.edits.back().at + found.edits.back().removed != at)

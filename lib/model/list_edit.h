@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <optional>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -20,6 +21,9 @@ struct ListEdit {
 
   bool operator==(const ListEdit&) const = default;
 };
+
+/// Orders the rows of a health list. It equals the instance's key in the state's table of services.
+std::string instance_key(const CheckServiceNode& row);
 
 /// The results whose changes a watch stream sends as edits.
 template <class T>

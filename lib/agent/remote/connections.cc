@@ -180,26 +180,25 @@ void Connections::keep(std::size_t url, std::unique_ptr<http1::ClientConnection>
 
 void Connections::break_off(const Status& why) {
   disconnect();
-  // Who is told may ask anew; those are not meant.
-  std::vector<std::pair<Sending*, base::Lifetime::Token>> ending;
-  for (const Lane* each : {&waiting_, &streams_}) {
-    for (Sending* sending : each->active) ending.emplace_back(sending, sending->token());
-  }
-  for (const auto& [sending, life] : ending) {
-    if (!life.expired()) sending->interrupt(why, false);
-  }
+  interrupt({&waiting_, &streams_}, why, /*only_stranded=*/false);
 }
 
 void Connections::end_stranded() {
-  std::vector<std::pair<Sending*, base::Lifetime::Token>> stranded;
-  for (const Lane* each : {&waiting_, &streams_, &lane({.traffic = Traffic::kRenewal}),
-                           &lane({.traffic = Traffic::kRegistration})}) {
+  interrupt({&waiting_, &streams_, &lane({.traffic = Traffic::kRenewal}),
+             &lane({.traffic = Traffic::kRegistration})},
+            {Code::kUnavailable, "another server is now in use"}, /*only_stranded=*/true);
+}
+
+/// Requests that the callbacks start are not affected.
+void Connections::interrupt(std::initializer_list<const Lane*> lanes, const Status& why, bool only_stranded) {
+  std::vector<std::pair<Sending*, base::Lifetime::Token>> ending;
+  for (const Lane* each : lanes) {
     for (Sending* sending : each->active) {
-      if (sending->is_stranded()) stranded.emplace_back(sending, sending->token());
+      if (!only_stranded || sending->is_stranded()) ending.emplace_back(sending, sending->token());
     }
   }
-  for (const auto& [sending, life] : stranded) {
-    if (!life.expired()) sending->interrupt({Code::kUnavailable, "another server is now in use"}, false);
+  for (const auto& [sending, life] : ending) {
+    if (!life.expired()) sending->interrupt(why, false);
   }
 }
 

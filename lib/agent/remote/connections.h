@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <initializer_list>
 #include <list>
 #include <memory>
 #include <optional>
@@ -160,6 +161,7 @@ class Connections {
   void note_refusal();
   /// Leaves the connections to the agent in use, except those with a request.
   void disconnect();
+  static void interrupt(std::initializer_list<const Lane*> lanes, const Status& why, bool only_stranded);
   void log_crowding();
   void begin_next(Lane& lane);
   std::unique_ptr<http1::ClientConnection> take_idle(bool urgent);

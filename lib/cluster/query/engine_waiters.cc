@@ -9,6 +9,7 @@
 
 #include "lib/cluster/query/engine.h"
 #include "lib/cluster/query/shared_question.h"
+#include "lib/foundation/base/jumped_index.h"
 
 namespace discovery::query {
 namespace {
@@ -25,8 +26,6 @@ constexpr Duration kObsoleteWait = std::chrono::milliseconds(500);
 constexpr Duration kRecheckWait = std::chrono::seconds(5);
 /// Longer than a caller can be between two servers without reporting an outage.
 constexpr Duration kRecheckPeriod = std::chrono::seconds(20);
-/// The restore of another cluster's backup moves the index beyond this.
-constexpr Index kJumpedIndex = Index{1} << 32;
 
 }  // namespace
 
@@ -108,7 +107,7 @@ void Engine::limit_obsolete_wait(Waiter& waiter, Index index) {
   if (waiter.min_index < index || waiter.min_index > restored_at_) return;
   const Duration now = env_.clock().monotonic();
   const Duration away = now - restore_time_;
-  if (waiter.min_index == index && away >= kRecheckPeriod && restored_at_ < kJumpedIndex) return;
+  if (waiter.min_index == index && away >= kRecheckPeriod && restored_at_ < base::kJumpedIndex) return;
   const Duration wait = waiter.min_index == index ? std::max(kRecheckWait, away / 4) : kObsoleteWait;
   if (waiter.due <= now + 2 * wait) return;
   leave_slot(waiter);

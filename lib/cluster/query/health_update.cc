@@ -14,16 +14,12 @@
 namespace discovery::query {
 namespace {
 
-std::string instance_key(const model::CheckServiceNode& row) {
-  return state::table_key({row.node->name, row.service->id});
-}
-
 /// The position that an instance has in a sorted list, or would have.
 std::size_t position_in(const model::CheckServiceNodes& rows, const std::string& instance) {
   std::size_t first = 0;
   for (std::size_t last = rows.size(); first < last;) {
     const std::size_t middle = first + (last - first) / 2;
-    if (instance_key(rows[middle]) < instance) {
+    if (model::instance_key(rows[middle]) < instance) {
       first = middle + 1;
     } else {
       last = middle;
@@ -97,8 +93,8 @@ std::optional<Evaluated> update_health(const Question& question, const model::Sh
   auto next = inserted.begin();
   for (const std::string& instance : instances) {
     const std::size_t at = position_in(before, instance);
-    const bool was_listed = at < before.size() && instance_key(before[at]) == instance;
-    const bool is_listed = next != inserted.end() && instance_key(*next) == instance;
+    const bool was_listed = at < before.size() && model::instance_key(before[at]) == instance;
+    const bool is_listed = next != inserted.end() && model::instance_key(*next) == instance;
     if (previous.filtered() && !hides && !was_listed) return std::nullopt;  // perhaps the last hidden one
     if (is_listed) ++next;
     if (was_listed || is_listed) edits.push_back({at, was_listed ? 1U : 0U, is_listed ? 1U : 0U});

@@ -6,6 +6,7 @@
 #include "lib/cluster/raft/node.h"
 #include "lib/cluster/raft/spool.h"
 #include "lib/cluster/raft/storage_loader.h"
+#include "lib/foundation/base/jumped_index.h"
 #include "lib/foundation/deflate/crc32.h"
 #include "lib/foundation/env/computed_by.h"
 
@@ -55,11 +56,10 @@ std::optional<ClusterId> pending_recovery(const Log& log) {
 
 Index index_after_lost_history(Index last, std::chrono::system_clock::time_point now) {
   constexpr std::int64_t kLatestClock = std::int64_t{1} << 52;  // JSON numbers are exact up to twice this
-  constexpr Index kSkipWithoutClock = Index{1} << 32;
   const std::int64_t clock =
       std::chrono::duration_cast<std::chrono::microseconds>(now.time_since_epoch()).count();
   const auto by_clock = static_cast<Index>(std::clamp<std::int64_t>(clock, 0, kLatestClock));
-  return by_clock > std::max(last, kSkipWithoutClock) ? by_clock : std::max(last, last + kSkipWithoutClock);
+  return by_clock > std::max(last, base::kJumpedIndex) ? by_clock : std::max(last, last + base::kJumpedIndex);
 }
 
 Result<Storage> Node::load_storage(const Configuration& imposed, bool repairs) {

@@ -4,6 +4,7 @@
 #include <new>
 
 #include "lib/cluster/rpc/method_forms.h"
+#include "lib/foundation/base/can_allocate.h"
 #include "lib/foundation/codec/msgpack.h"
 
 namespace discovery::rpc {
@@ -12,13 +13,6 @@ namespace {
 /// Under a memory limit a reply must fail before allocations on the event loop do. After each interval it
 /// checks that the headroom could still be allocated.
 constexpr std::size_t kHeadroomInterval = std::size_t{4} << 20, kHeadroomBytes = std::size_t{32} << 20;
-
-bool has_headroom() {
-  void* volatile block = ::operator new(kHeadroomBytes, std::nothrow);  // volatile: not optimised away
-  const bool allocated = block != nullptr;
-  ::operator delete(block);
-  return allocated;
-}
 
 bool same_entry(const model::KvEntry& a, const model::KvEntry& b) {
   return a.modify_index() == b.modify_index() && a.create_index() == b.create_index() &&
@@ -40,7 +34,8 @@ Result<bool> ReplyDecoder::add(std::string_view bytes) {
   try {
     if (received_ > format_.max_bytes) {
       status = reply_too_large(format_.max_bytes);
-    } else if (before / kHeadroomInterval != received_ / kHeadroomInterval && !has_headroom()) {
+    } else if (before / kHeadroomInterval != received_ / kHeadroomInterval &&
+               !base::can_allocate(kHeadroomBytes)) {
       status = no_memory_for_reply();
     } else {
       buffer_ += bytes;

@@ -14,6 +14,7 @@
 #include "lib/cluster/state/prepared_queries.h"
 #include "lib/cluster/state/sessions.h"
 #include "lib/foundation/base/and_then.h"
+#include "lib/foundation/base/can_allocate.h"
 #include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/codec/tree.h"
@@ -36,11 +37,7 @@ constexpr std::size_t kMostBatched = 1024;
 bool has_memory_for(const model::Command& command, std::size_t entry_size) {
   // As records of the state, and while it is read. A transaction is decoded without a tree.
   const std::size_t factor = std::holds_alternative<model::TxnCommand>(command) ? 6 : 16;
-  // Volatile, or the compiler removes the allocation and assumes that it succeeded.
-  void* const volatile probe = ::operator new(factor* entry_size, std::nothrow);
-  const bool available = probe != nullptr;
-  ::operator delete(probe);
-  return available;
+  return base::can_allocate(factor * entry_size);
 }
 
 /// How many snapshots are made or read at a time.

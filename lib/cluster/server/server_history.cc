@@ -75,14 +75,8 @@ Async<model::Outcome> Server::roll_back(const model::RollbackCommand& command, c
   constexpr Duration kClockTolerance = std::chrono::seconds(2);
   if (command.to_time && *command.to_time > env_.clock().wall() + kClockTolerance)
     return invalid_argument("the time of the rollback is in the future");
-  const auto held = std::make_shared<const std::pair<model::RollbackCommand, Call>>(command, call);
-  return Async<model::Outcome>::pending([this, held, author = std::string(author)](auto done) {
-    log_->read_barrier().then([this, held, author,
-                               done = std::move(done)](const Result<Unit>& passed) mutable {
-      if (!passed.ok() && !deposed(passed.status())) return done(passed.status());
-      (leader_ ? plan_and_append(held->first, held->second, author) : apply_here(held->first, held->second))
-          .then(std::move(done));
-    });
+  return after_barrier<model::Outcome>([this, command, call, author = std::string(author)] {
+    return leader_ ? plan_and_append(command, call, author) : apply_here(command, call);
   });
 }
 

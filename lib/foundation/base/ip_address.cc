@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <charconv>
 
+#include "lib/foundation/base/encoding.h"
+
 namespace discovery::base {
 namespace {
 
@@ -75,15 +77,7 @@ std::string IpAddress::to_text() const {
   return text.data();
 }
 
-std::string IpAddress::to_hex() const {
-  static constexpr std::string_view kHexDigits = "0123456789abcdef";
-  std::string text;
-  for (const std::uint8_t byte : bytes()) {
-    text += kHexDigits[byte >> 4];
-    text += kHexDigits[byte & 15];
-  }
-  return text;
-}
+std::string IpAddress::to_hex() const { return encode_hex(std::string(bytes().begin(), bytes().end())); }
 
 std::optional<Cidr> Cidr::parse(std::string_view text) {
   const std::size_t slash = text.find('/');
