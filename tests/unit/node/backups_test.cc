@@ -8,6 +8,7 @@
 #include <catch2/catch.hpp>
 
 #include "lib/cluster/raft/snapshot.h"
+#include "lib/model/staleness.h"
 #include "tests/unit/node/fleet.h"
 
 namespace discovery::node {
@@ -31,6 +32,7 @@ struct BackupSite {
   std::optional<BackupDisk> empty_disk;
   Index index = 1;
   bool idle = false, known_leader = true, truncated = false;
+  Duration last_contact{};
   Status confirmation;
   agent::Config config;
 
@@ -40,7 +42,7 @@ struct BackupSite {
                        archive = backup_of(cluster_id, node_id)](bool stale) -> Async<model::SavedState> {
       if (!stale && !confirmation.ok()) return confirmation;
       return model::SavedState{archive.substr(0, archive.size() - (truncated ? 1 : 0)),
-                               idle ? index : ++index, nullptr, known_leader};
+                               idle ? index : ++index, nullptr, known_leader, last_contact};
     };
     config.snapshot_dir = "/b";
     config.datacenter = "dc1";
@@ -134,16 +136,18 @@ TEST_CASE("an unchanged state is saved again only if its backup is no longer int
   CHECK(site.names().size() == 2);
 }
 
-TEST_CASE("a follower that cannot confirm its state saves it only while it knows a leader",
+TEST_CASE("a follower that cannot confirm its state saves it only while it hears from a leader",
           "[node][backups]") {
   BackupSite site;
   site.confirmation = {Code::kNotLeader, "node is not the leader"};
-  site.known_leader = false;
+  site.known_leader = GENERATE(false, true);
+  if (site.known_leader) site.last_contact = model::kMaxLag + 1ms;
   const auto backups = site.start("a");
   site.world.run_for(1h);
   CHECK(site.names().empty());
   CHECK(site.failures() == 12);
   site.known_leader = true;
+  site.last_contact = model::kMaxLag;
   site.world.run_for(Backups::kLeaderPoll + 1s);
   CHECK(site.names().size() == 1);
 }

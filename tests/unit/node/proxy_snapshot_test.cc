@@ -1,3 +1,4 @@
+#include "lib/agent/proxycfg/catalog_proxy.h"
 #include "lib/agent/proxycfg/manager.h"
 #include "lib/agent/proxycfg/shared_watches.h"
 #include "lib/foundation/codec/json_reader.h"
@@ -144,6 +145,38 @@ TEST_CASE("central configuration is merged into a registration but not stored wi
   fleet.restart(fleet.client);
   fleet.world.run_for(10s);
   CHECK(fleet.proxy_config().empty());
+}
+
+TEST_CASE("an outdated state does not end the watch of a proxy without an agent", "[proxycfg]") {
+  struct Stream final : proxycfg::Directory::Subscriber {
+    void on_registered(const std::string& /*service*/) override { ++registrations; }
+    void on_snapshot(const proxycfg::SnapshotPtr& /*snapshot*/) override {}
+    int registrations = 0;
+  } stream;
+  MeshFleet fleet;
+  Async<model::Answer>::Callback respond;
+  const model::ServerView server{.read = [&](const model::Query&, const model::Read&) {
+    return Async<model::Answer>::pending([&](auto done) { respond = std::move(done); });
+  }};
+  const proxycfg::CatalogProxy proxy(fleet.machine(fleet.client), server, fleet.manager(),
+                                     {"node", "web-proxy", ""}, stream);
+  const auto answer = [&](bool is_registered, Index index, Duration last_contact) {
+    model::NodeServices rows;
+    auto service = std::make_shared<model::ServiceInstance>(instance_from(kWebProxy));
+    service->id = "web-proxy";
+    if (is_registered) rows.services.push_back(std::move(service));
+    model::Answer result{{}, std::make_shared<const model::SharedAnswer>(std::move(rows))};
+    result.meta.index = index;
+    result.meta.last_contact = last_contact;
+    fleet.world.run_for(1s);
+    REQUIRE(respond);
+    std::exchange(respond, {})(std::move(result));
+  };
+  const bool is_outdated = GENERATE(false, true);
+  answer(true, 10, 0s);
+  answer(false, 5, is_outdated ? 1min : 0min);
+  answer(true, 11, 0s);
+  CHECK(stream.registrations == (is_outdated ? 1 : 2));
 }
 
 TEST_CASE("checks are exposed while a proxy asks for it", "[proxycfg]") {

@@ -322,6 +322,19 @@ TEST_CASE("A leader whose disk stalls hands over, and logs the cause", "[raft][n
         }) == 1);
 }
 
+TEST_CASE("Servers whose votes outlast the transport's timeout replace their leader", "[raft][node]") {
+  const std::size_t servers = GENERATE(3U, 5U);
+  for (std::uint64_t seed = 1; seed <= 10; ++seed) {
+    CAPTURE(servers, seed);
+    World world(servers, seed);
+    world.write("one");
+    REQUIRE(world.agreed("one "));
+    for (Place& place : world.places) place.machine->sim_files().set_faults({.longest_stall = 4s});
+    world.crash(world.await_leader());
+    CHECK(world.simulation.run_until([&] { return world.leader().has_value(); }, 1min));
+  }
+}
+
 TEST_CASE("A restore takes effect everywhere or nowhere, whenever the power fails", "[raft][node][restore]") {
   const std::size_t servers = GENERATE(1U, 3U);
   const bool at_leader = GENERATE(true, false);
