@@ -82,6 +82,13 @@ def processes(host):
     return [int(pid) for pid in subprocess.check_output(["ip", "netns", "pids", host]).split()]
 
 
+def kill(host):
+    [pid] = processes(host)
+    os.kill(pid, signal.SIGKILL)
+    # It leaves processes() with its main thread, while others still hold its ports. A start would then do nothing.
+    shell(host, "systemctl stop discoveryd")
+
+
 def check_agent(host):
     token = '-H "X-Consul-Token: $(cat cluster/management.token)"'
     until(f"DNS at {host}", lambda: shell(host, "dig @127.0.0.1 -p 8600 +short web.service.consul").split(), [CLIENT])
@@ -212,10 +219,9 @@ def scenario():
     follow(restore)
     wait_for("the restored value", lambda: shell(first, "discoveryd kv get -stale color") == "blue\n")
 
-    for host in reversed(SERVERS):
-        for pid in processes(host):
-            os.kill(pid, signal.SIGTERM if host == first else signal.SIGKILL)
-    wait_for("the servers to exit", lambda: not any(map(processes, SERVERS)))
+    for host in reversed(SERVERS[1:]):
+        kill(host)
+    shell(first, "systemctl stop discoveryd")
     follow(recover)
     assert shell(first, "discoveryd kv get color") == "blue\n"
     shell(first, "discoveryd kv put color green")

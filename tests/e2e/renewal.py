@@ -2,13 +2,11 @@
 """Follows the security guide's procedures for certificates and the management token, on the hosts of guides.py. Needs jq."""
 
 import json
-import os
 import pathlib
 import re
-import signal
 import textwrap
 
-from guides import CLIENT, GUIDE, SERVERS, SETUP, follow, make_hosts, outcome, processes, shell
+from guides import CLIENT, GUIDE, SERVERS, SETUP, follow, kill, make_hosts, outcome, shell
 from harness.cluster import run, wait_for
 
 CLUSTER = pathlib.Path("cluster")
@@ -25,9 +23,7 @@ def blocks(title):
 
 def restart(host):
     """Forces new connections, and so new handshakes."""
-    [pid] = processes(host)
-    os.kill(pid, signal.SIGKILL)
-    wait_for("the agent to exit", lambda: not processes(host))
+    kill(host)
     shell(host, "systemctl start discoveryd")
 
 

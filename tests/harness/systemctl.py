@@ -5,6 +5,7 @@ Runs the packaged unit's command as its user and waits for READY=1. The output g
 The unit's sandbox is not applied.
 """
 
+import contextlib
 import os
 import pathlib
 import re
@@ -44,7 +45,8 @@ def main(verb, unit):
     assert verb in ("enable", "start", "stop", "reload-or-restart") and unit == "discoveryd"
     pid = running()
     if verb == "stop" and pid:
-        os.kill(pid, signal.SIGTERM)
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(pid, signal.SIGTERM)
         while running():
             time.sleep(0.02)
     elif verb == "reload-or-restart" and pid:
