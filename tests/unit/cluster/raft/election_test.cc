@@ -23,13 +23,15 @@ using namespace std::chrono_literals;
 /// The survivors of a cluster that has lost one server, in term 1.
 class TimedElection {
  public:
-  TimedElection(const std::vector<Duration>& write_times, std::uint64_t seed) {
+  /// With `last_is_ahead`, the last server has one more entry, and so votes for no other.
+  TimedElection(const std::vector<Duration>& write_times, std::uint64_t seed, bool last_is_ahead = false) {
     Configuration members;
     for (std::size_t at = 0; at <= write_times.size(); ++at)
       members.servers.push_back({Server::kVoter, std::to_string(at), std::to_string(at) + ":1"});
     for (std::size_t at = 0; at < write_times.size(); ++at) {
       Survivor& server = servers_.emplace_back(std::to_string(at), write_times[at]);
-      const std::vector<Entry> entries{{1, 1, EntryType::kConfiguration, encode(members)}};
+      std::vector<Entry> entries{{1, 1, EntryType::kConfiguration, encode(members)}};
+      if (last_is_ahead && at + 1 == write_times.size()) entries.push_back({2, 1, EntryType::kCommand, {}});
       REQUIRE(server.disk.append(entries).ok());
       server.disk.hard.term = 1;
       REQUIRE(server.start({}, 100 * seed + at, now_));
@@ -103,10 +105,11 @@ TEST_CASE("Servers with slow disks elect a leader in few terms", "[raft][core]")
 }
 
 TEST_CASE("A hung disk does not delay the election after a split vote", "[raft][core]") {
+  const bool last_is_ahead = GENERATE(false, true);
   int split_votes = 0;
   for (std::uint64_t seed = 1; seed <= 200; ++seed) {
-    CAPTURE(seed);
-    const std::uint64_t term = TimedElection({1h, 40ms, 40ms, 40ms}, seed).run(6s);
+    CAPTURE(last_is_ahead, seed);
+    const std::uint64_t term = TimedElection({1h, 40ms, 40ms, 40ms}, seed, last_is_ahead).run(6s);
     REQUIRE(term > 1);
     split_votes += term > 2 ? 1 : 0;
   }
