@@ -127,10 +127,13 @@ def register_and_revoke(node, service):
 
 
 def check_name_is_hidden(node, name):
-    node.write("acl/policy", {"Name": "doctor", "Rules": 'operator = "read"'})
-    operator = node.write("acl/token", {"Policies": [{"Name": "doctor"}]})["SecretID"]
-    expect("who sees the name", [name in node.ask("GET", "operator/doctor", token=each).text for each in ("root", operator)],
-           [True, False])
+    resources = ("key", "node", "service")
+    for missing in (None, *resources):
+        rules = 'operator = "read"' + "".join(f'\n{each}_prefix "" {{ policy = "read" }}' for each in resources if each != missing)
+        policy = node.write("acl/policy", {"Name": f"doctor-{missing}", "Rules": rules})
+        token = node.write("acl/token", {"Policies": [{"ID": policy["ID"]}]})["SecretID"]
+        expect(f"the name, for a token that lacks {missing}", name in node.ask("GET", "operator/doctor", token=token).text,
+               missing is None)
 
 
 def break_sync():

@@ -80,7 +80,7 @@ std::string cluster_conflict(const Pools* pools, const server::Server* server) {
   return conflict;
 }
 
-/// Other details can name services, checks, config entries or keys.
+/// Other details can name nodes, services, checks, config entries or keys.
 void drop_names(diagnosis::Condition& condition) {
   using enum diagnosis::Symptom;
   constexpr std::array kNameless{kAgentCertificate,
@@ -172,8 +172,10 @@ bool Doctor::may_read_all_names(const Call& call) const {
       .then([allowed](const Result<model::Answer>& answer) {
         if (!answer.ok()) return;
         const acl::IdentityPtr who = model::identity_in(*answer);
-        *allowed = !who || (who->rights->allows_all(acl::Resource::kService, acl::Access::kRead) &&
-                            who->rights->allows_all(acl::Resource::kKey, acl::Access::kRead));
+        constexpr std::array kNamed{acl::Resource::kKey, acl::Resource::kNode, acl::Resource::kService};
+        *allowed = !who || std::ranges::all_of(kNamed, [&](acl::Resource resource) {
+          return who->rights->allows_all(resource, acl::Access::kRead);
+        });
       });
   return *allowed;
 }
