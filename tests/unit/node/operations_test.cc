@@ -208,8 +208,8 @@ TEST_CASE("rebuilt servers take over their names right after a restore", "[node]
   fleet.world.run_for(30s);
   for (std::size_t at = 0; at < fleet.size(); ++at) {
     for (const env::SimLogLine& line : fleet.machine(at).log_lines())
-      CHECK_THAT(line.message,
-                 !Catch::Contains("failed to update member") && !Catch::Contains("is reserved"));
+      CHECK_THAT(line.message, !Catch::Contains("failed to update member") &&
+                                   !Catch::Contains("failed to register") && !Catch::Contains("is reserved"));
   }
 }
 
