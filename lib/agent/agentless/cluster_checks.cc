@@ -27,18 +27,30 @@ void ClusterChecks::start() {
 }
 
 Status ClusterChecks::health() const {
-  if (Status status = coordinator_ ? coordinator_->health() : Status(); !status.ok()) return status;
-  if (Status status = index_.health(); !status.ok()) return status;
-  if (Status status = coordinator_ ? coordinator_->restrictions() : Status(); !status.ok()) return status;
-  if (!are_external_checks_released(server_.store().snapshot())) return {};
-  return {Code::kFailedPrecondition,
-          "external checks would keep their statuses if no server ran them. Unless you are turning the "
-          "feature off, remove the metadata external-checks from the node _agentless"};
+  Status all;
+  const auto add = [&](const Status& cause) {
+    if (!cause.ok()) all = all.ok() ? cause : Status(all.code(), all.message() + "; " + cause.message());
+  };
+  if (coordinator_) add(coordinator_->health());
+  add(index_.health());
+  if (coordinator_) add(coordinator_->restrictions());
+  if (are_external_checks_released(server_.store().snapshot())) {
+    add({Code::kFailedPrecondition,
+         "external checks would keep their statuses if no server ran them. Unless you are turning the "
+         "feature off, remove the metadata external-checks from the node _agentless"});
+  }
+  return all;
 }
 
 Status ClusterChecks::readiness() const {
-  if (coordinator_ || !prober_ || !prober_->is_cut_off()) return {};
+  if (coordinator_ || !prober_ || !prober_->is_cut_off()) return accepts_writes();
   return {Code::kUnavailable, "this server's requests do not reach the leader"};
+}
+
+/// The callers may have given up, and sent later writes to other servers.
+Status ClusterChecks::accepts_writes() const {
+  if (!pauses_.has_just_resumed() || server_.log().peer_addresses().size() < 2) return {};
+  return {Code::kUnavailable, "this server was paused, and refuses requests that may be outdated; try again"};
 }
 
 std::string ClusterChecks::server_of(const model::HealthCheck& check) const {

@@ -88,7 +88,7 @@ void Coordinator::on_check(const std::string& key, const Check* check) {
   entry->second.record = check->record;
   if (added) {
     entry->second.judge = {check->spec, record, known_since};
-    entry->second.may_reap = !check->is_external && !check->spec.runs();
+    entry->second.may_reap = !check->is_external && !check->spec.runs() && has_failed(record);
     if (check->defined > inherited_up_to_) entry->second.heard_at = now();
   }
 
@@ -99,6 +99,7 @@ void Coordinator::on_check(const std::string& key, const Check* check) {
     reaping_.clear(key);
   } else if (!reaping_.contains(key)) {
     reaping_.set(key, base::deadline_after(now(), reap_after(*check)));
+    entry->second.overdue_since.reset();
   }
 }
 
@@ -148,14 +149,20 @@ Async<model::Outcome> Coordinator::register_checks(AgentlessChange change, const
   if (holder && change.service) {
     if (Status status = state::check_id_holder(*holder, *change.service); !status.ok()) return status;
   }
+  std::vector<WriteLedger::Write> entries;
   for (const model::CheckPtr& check : existing) {
     const std::string key = key_of(check->check_id);
     if (!loads.contains(key)) continue;
     expiry_.clear(key);
     reaping_.clear(key);
     index_.invalidate(key);
+    entries.push_back(writes_.begin(key));
   }
-  return append(std::move(change), call, [held = *std::move(reservation)](bool) mutable { held.reset(); });
+  return append(std::move(change), call,
+                [this, entries = std::move(entries), held = *std::move(reservation)](bool committed) mutable {
+                  held.reset();
+                  for (const WriteLedger::Write& entry : entries) end_write(entry, committed);
+                });
 }
 
 Async<model::Outcome> Coordinator::heartbeat(AgentlessChange change, const Call& call) {
@@ -168,12 +175,13 @@ Async<model::Outcome> Coordinator::heartbeat(AgentlessChange change, const Call&
   tracked.heard_at = now();
   tracked.extended = false;
   set_may_reap(key, change.status == model::kCritical);
+  if (tracked.overdue_since && reaping_.contains(key)) reaping_.set(key, now());
   change.output =
       policy_.discard_output ? "" : health::cut_output(change.output, policy_.output_limit(check->spec));
   if (!is_news(key, *check->record, {change.status, change.output})) return model::Outcome();
   tracked.written_at = now();
   return append(std::move(change), call,
-                [this, entry = writes_.begin(key)](bool committed) { writes_.end(entry, committed); });
+                [this, entry = writes_.begin(key)](bool committed) { end_write(entry, committed); });
 }
 
 /// The proposal starts at once, so that the log has the order in which this class decided.
@@ -357,14 +365,15 @@ void Coordinator::expire(const std::string& key) {
 void Coordinator::reap(const std::string& key) {
   const std::optional<Check> check = find_tracked(key);
   if (!check || !is_reapable(*check)) return;
-  const Duration counted_from = std::max(contact_.restored_at(), reaps_from_);
-  Duration due = base::deadline_after(counted_from, reap_after(*check));
-  // A passing heartbeat may have been lost then, so wait for the next.
-  if (tracked_.at(key).heard_at < counted_from)
-    due = std::max(due, base::deadline_after(counted_from, check->spec.ttl));
-  if (due > now()) return reaping_.set(key, due);
+  if (const Duration due = earliest_removal(*check, tracked_.at(key)); due > now())
+    return reaping_.set(key, due);
   reaping_.set(key, now() + kWriteRetry);
-  if (writes_.is_in_flight(key)) return;
+  // A removal cannot be withdrawn, so it must not wait in a log that does not commit. An empty transaction
+  // tests the log, and settles the writes that have timed out.
+  if (now() - committed_at_ > 2 * kWriteRetry || !writes_.is_settled(key)) {
+    if (own_writes_ == 0) write({}, {}, [](bool) {});
+    return;
+  }
   const model::HealthCheck& record = *check->record;
   model::ServiceInstance service;
   service.id = record.service_id;
@@ -378,6 +387,18 @@ void Coordinator::reap(const std::string& key) {
                          "Deregistered a service that was critical for too long",
                          {{"node", removed->node.view()}, {"service", removed->service_id.view()}});
         });
+}
+
+Duration Coordinator::earliest_removal(const Check& check, Tracked& tracked) {
+  const Duration counted_from = std::max(contact_.restored_at(), reaps_from_);
+  if (const Duration due = base::deadline_after(counted_from, reap_after(check)); due > now()) return due;
+  // A passing heartbeat may have been lost in that outage or with a failing server, so wait for the next.
+  // A server that stays away prolongs the wait neither for a silent instance nor for one that keeps failing.
+  if (!tracked.overdue_since) tracked.overdue_since = now();
+  const Duration lost_at =
+      std::max(counted_from, std::min({roster_.degraded_at(), *tracked.overdue_since,
+                                       base::deadline_after(tracked.heard_at, check.spec.ttl)}));
+  return tracked.heard_at < lost_at ? base::deadline_after(lost_at, check.spec.ttl) : now();
 }
 
 void Coordinator::set_status(const std::string& key, const Check& check, const Verdict& verdict) {
@@ -406,11 +427,16 @@ void Coordinator::write(const std::string& key, model::TxnOperations operations,
       .then(lifetime_.guard([this, entry = std::move(entry),
                              ended = std::move(ended)](const Result<model::Outcome>& outcome) mutable {
         task_.report(outcome.status());
-        writes_.end(entry, outcome.ok());
+        end_write(entry, outcome.ok());
         if (!outcome.ok()) writes_from_ = now() + kWriteRetry;
         ended(outcome.ok() && outcome->result);
         if (--own_writes_ == kMaxOwnWrites / 2 && outcome.ok()) tick_in(Duration::zero());
       }));
+}
+
+void Coordinator::end_write(const WriteLedger::Write& entry, bool committed) {
+  writes_.end(entry, committed);
+  if (committed) committed_at_ = now();
 }
 
 }  // namespace discovery::agentless

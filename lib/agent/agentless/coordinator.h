@@ -58,8 +58,9 @@ class Coordinator {
   struct Tracked : Definition {
     Judge judge{};
     Duration written_at{};
-    Duration heard_at = Duration::min();  ///< its definition or last heartbeat, if in this term
-    bool extended = false;                ///< its TTL has had its grace since the last heartbeat
+    Duration heard_at{};                      ///< its definition or last heartbeat, if in this term
+    std::optional<Duration> overdue_since{};  ///< its removal
+    bool extended = false;                    ///< its TTL has had its grace since the last heartbeat
     /// Its latest verdict or heartbeat is an unrestricted failure, whether or not that could be written.
     bool may_reap = false;
   };
@@ -78,10 +79,12 @@ class Coordinator {
   void tick();
   void expire(const std::string& key);
   void reap(const std::string& key);
+  Duration earliest_removal(const Check& check, Tracked& tracked);
   void set_status(const std::string& key, const Check& check, const Verdict& verdict);
   void set_may_reap(const std::string& key, bool may_reap);
   void write(const std::string& key, model::TxnOperations operations,
              UniqueFunction<void(bool applied)> ended);
+  void end_write(const WriteLedger::Write& entry, bool committed);
   void advance_roster();
   void hand_over();
   Duration now() const { return env_.clock().monotonic(); }
@@ -99,7 +102,8 @@ class Coordinator {
   /// The last time at which it took office, resumed from a pause, or decided alone among several voters.
   Duration reaps_from_ = now();
   const Index inherited_up_to_ = server_.store().snapshot().last_index();
-  Duration writes_from_{};  ///< a pause after a failed write
+  Duration committed_at_ = now();  ///< the last time that the log was seen to commit
+  Duration writes_from_{};         ///< a pause after a failed write
   std::unordered_map<std::string, Tracked> tracked_;
   std::set<std::string> pending_;     ///< keys; list_pending() removes the outdated ones
   std::set<std::string> restricted_;  ///< keys whose latest verdict is a restricted failure

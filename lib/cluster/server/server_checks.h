@@ -24,6 +24,9 @@ class ServerChecks {
   virtual void lead(bool leads) = 0;
   /// @}
 
+  /// At any server: whether it takes a caller's agentless write now, to carry out or to forward.
+  virtual Status accepts_writes() const = 0;
+
   /// \name At the leader, for a valid and authorized request
   /// @{
   virtual Async<model::Outcome> carry_out(model::AgentlessChange change, const Call& call) = 0;

@@ -179,6 +179,26 @@ TEST_CASE("a write that commits after its timeout overrules no later result", "[
   CHECK(fleet.checks(0).meta.index == index);
 }
 
+TEST_CASE("a server that resumes from a pause does not execute outdated requests", "[node][agentless]") {
+  AgentlessFleet fleet;
+  REQUIRE(fleet.enrol("a", R"("TTL": "10m", "Status": "passing")") == "200 ");
+  const std::size_t paused = GENERATE(false, true) ? fleet.leader : fleet.follower, other = (paused + 1) % 3;
+  std::vector<std::shared_ptr<std::optional<Result<std::string>>>> replies;
+  const auto unread = fleet.machine(paused).make_timer();  // stands for requests in its sockets
+  unread->start(1s, [&] {
+    for (const char* path : {"agent/check/pass/service:a", "agent/service/deregister/a"})
+      replies.push_back(Fleet::begin(fleet.send(paused, "PUT", path)));
+  });
+  fleet.world.pause(fleet.machine(paused), 20s);
+  fleet.world.run_for(10s);
+  REQUIRE(fleet.write(other, "agent/check/fail/service:a") == "200 ");
+  fleet.world.run_for(15s);
+  CHECK(fleet.health(other) == "c");
+  REQUIRE(replies.size() == 2);
+  for (const auto& reply : replies) CHECK_THAT(*reply->value(), mentions("was paused"));
+  CHECK(fleet.write(paused, "agent/check/pass/service:a") == "200 ");
+}
+
 TEST_CASE("a catalog write earns no quota from an agentless check", "[node][agentless]") {
   AgentlessFleet fleet([](agent::Config& config) { config.agentless.max_probes_per_second = 1; }, 1);
   const std::string probe = R"("TCP": "10.1.0.1:80", "Interval": )";

@@ -74,11 +74,11 @@ TEST_CASE("a pause of the only server does not count toward a removal", "[node][
 }
 
 TEST_CASE("a heartbeat that was lost in an outage causes no removal", "[node][agentless]") {
-  const std::string fault = GENERATE("election", "no contact", "pause");
+  const std::string fault = GENERATE("election", "no contact", "pause", "follower");
   CAPTURE(fault);
   AgentlessFleet fleet([](agent::Config& config) { config.raft_multiplier = 10; }, fault == "pause" ? 1 : 3);
   const std::string check = R"("TTL": "4m", "DeregisterCriticalServiceAfter": "1m")";
-  for (const std::string id : {"dead", "failing", "recovered"}) {
+  for (const std::string id : {"dead", "failing", "late", "recovered"}) {
     REQUIRE(fleet.enrol(id, check) == "200 ");
     REQUIRE(fleet.write(0, "agent/check/fail/service:" + id) == "200 ");
   }
@@ -87,9 +87,10 @@ TEST_CASE("a heartbeat that was lost in an outage causes no removal", "[node][ag
   } else if (fault == "pause") {
     fleet.world.pause(fleet.machine(0), 4s);
   } else {
-    fleet.isolate(fleet.leader);
+    const std::size_t victim = fault == "follower" ? fleet.follower : fleet.leader;
+    fleet.isolate(victim);
     fleet.world.run_for(4s);
-    fleet.isolate(fleet.leader, false);
+    fleet.isolate(victim, false);
   }
   fleet.world.run_for(15s);
 
@@ -97,11 +98,78 @@ TEST_CASE("a heartbeat that was lost in an outage causes no removal", "[node][ag
   REQUIRE(fleet.write(0, "agent/check/fail/service:failing") == "200 ");
   REQUIRE(fleet.enrol("silent", check) == "200 ");
   fleet.world.run_for(65s);
-  CHECK(fleet.health() == "cc");
+  CHECK(fleet.health() == "ccc");
+  REQUIRE(fleet.write(0, "agent/check/fail/service:late") == "200 ");
+  CHECK(fleet.becomes("cc", 2s));
   fleet.world.run_for(2min);
   CHECK(fleet.write(0, "agent/check/pass/service:recovered") == "200 ");
   CHECK(fleet.health() == "cp");
   CHECK(fleet.becomes("p", 1min));
+}
+
+TEST_CASE("a missing server delays a removal by at most one heartbeat", "[node][agentless]") {
+  AgentlessFleet fleet;
+  fleet.crash(fleet.follower);
+  fleet.follower = fleet.leader;
+  for (const char* id : {"failing", "silent"})
+    REQUIRE(fleet.enrol(id, R"("TTL": "45s", "DeregisterCriticalServiceAfter": "1m")") == "200 ");
+  for (int beat = 0; beat < 8; ++beat, fleet.world.run_for(11s))
+    fleet.write(fleet.leader, "agent/check/fail/service:failing");
+  CHECK(fleet.health(fleet.leader) == "c");
+  fleet.world.run_for(5s);
+  CHECK(fleet.health(fleet.leader).empty());
+}
+
+TEST_CASE("no removal waits in a log that cannot commit", "[node][agentless]") {
+  AgentlessFleet fleet;
+  const auto set_followers_disks = [&](const env::FileFaults& faults) {
+    for (const std::size_t step : {1U, 2U})
+      fleet.machine((fleet.leader + step) % 3).sim_files().set_faults(faults);
+  };
+  const std::string reaped = R"(, "DeregisterCriticalServiceAfter": "1m")";
+  const std::string closed = R"("TCP": "10.1.0.1:81", "Interval": "5s")";
+  fleet.follower = fleet.leader;
+  fleet.target.status = 500;
+  REQUIRE(fleet.enrol("dead", closed + reaped) == "200 ");
+  REQUIRE(fleet.enrol("recovered", kHttpProbe + reaped) == "200 ");
+  REQUIRE(fleet.enrol("redefined", closed + reaped) == "200 ");
+  fleet.world.run_for(6s);
+  set_followers_disks({.capacity = 0});
+  while (fleet.write(fleet.leader, "kv/a", std::string(1U << 18, 'x')) == "200 true") continue;
+  CHECK_THAT(fleet.enrol("redefined", kHttpProbe + reaped), mentions("may still commit"));
+  fleet.world.run_for(90s);
+  fleet.target.status = 200;
+  fleet.world.run_for(10s);
+  set_followers_disks({});
+  fleet.world.run_for(20s);
+  CHECK(fleet.health() == "pp");
+}
+
+TEST_CASE("a status that a transaction has written removes nothing", "[node][agentless]") {
+  AgentlessFleet fleet({}, 1);
+  REQUIRE(fleet.enrol("a", R"("TTL": "3m", "Status": "passing", "DeregisterCriticalServiceAfter": "1m")") ==
+          "200 ");
+  fleet.world.run_for(1s);
+  REQUIRE_THAT(fleet.write(0, "txn",
+                           R"([{"Check": {"Verb": "set", "Check": {"Node": "_agentless", "Name": "c", )"
+                           R"("CheckID": "service:a", "ServiceID": "a", "Status": "critical"}}}])"),
+               StartsWith("200"));
+  fleet.world.run_for(230s);
+  CHECK(fleet.health() == "c");
+  CHECK(fleet.becomes("", 15s));
+}
+
+TEST_CASE("the doctor names every cause that keeps failed instances", "[node][agentless]") {
+  AgentlessFleet fleet({}, 1);
+  fleet.target.status = 302;  // to a forbidden address
+  REQUIRE(fleet.enrol("a", kHttpProbe) == "200 ");
+  REQUIRE(fleet.enrol_external(R"("TCP": "10.2.0.1:80", "Interval": "5s")", "false") == "200 true");
+  REQUIRE(fleet.write(0, "catalog/register",
+                      R"({"Node": "db", "Address": "a", "NodeMeta": {"external-node": "true"}})") ==
+          "200 true");
+  fleet.world.run_for(10s);
+  CHECK_THAT(env::TaskRegister::status(fleet.machine(0), "agentless").message(),
+             mentions("cannot run: 1.*are not removed: 2"));
 }
 
 }  // namespace
