@@ -43,14 +43,14 @@ Status ClusterChecks::health() const {
 }
 
 Status ClusterChecks::readiness() const {
-  if (coordinator_ || !prober_ || !prober_->is_cut_off()) return accepts_writes();
+  if (has_just_resumed()) return {Code::kUnavailable, "this server has just resumed from a pause"};
+  if (coordinator_ || !prober_ || !prober_->is_cut_off()) return {};
   return {Code::kUnavailable, "this server's requests do not reach the leader"};
 }
 
-/// The callers may have given up, and sent later writes to other servers.
-Status ClusterChecks::accepts_writes() const {
-  if (!pauses_.has_just_resumed() || server_.log().peer_addresses().size() < 2) return {};
-  return {Code::kUnavailable, "this server was paused, and refuses requests that may be outdated; try again"};
+/// No other server can have overtaken a single one.
+bool ClusterChecks::has_just_resumed() const {
+  return pauses_.has_just_resumed() && server_.log().peer_addresses().size() > 1;
 }
 
 std::string ClusterChecks::server_of(const model::HealthCheck& check) const {

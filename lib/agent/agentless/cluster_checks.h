@@ -41,7 +41,7 @@ class ClusterChecks final : private server::ServerChecks {
   void on_commit(const state::Aftermath& aftermath) override;
   void on_restore() override;
   void lead(bool leads) override;
-  Status accepts_writes() const override;
+  bool has_just_resumed() const override;
   Async<model::Outcome> carry_out(model::AgentlessChange change, const Call& call) override;
   Result<Reservation> admit(model::Command& command) override;
 

@@ -30,6 +30,11 @@ constexpr std::size_t kMaxListedPending = 512;
 
 std::string key_of(std::string_view check_id) { return state::table_key({model::kAgentlessNode, check_id}); }
 
+/// Not kUnavailable, which a follower would retry in no particular order.
+Status refused_as_late() {
+  return {Code::kFailedPrecondition, "a server was paused, so this request may be outdated; send it again"};
+}
+
 bool has_failed(const model::HealthCheck& record) {
   return record.status == model::kCritical && !is_unchecked(record);
 }
@@ -115,8 +120,9 @@ Async<model::Outcome> Coordinator::carry_out(AgentlessChange change, const Call&
     if (!service) return change.not_found();
     change.service_name = service->name.str();
   }
-  if (change.registers()) return register_checks(std::move(change), call);
   if (change.verb == AgentlessChange::Verb::kUpdateCheck) return heartbeat(std::move(change), call);
+  if (change.is_late) return refused_as_late();
+  if (change.registers()) return register_checks(std::move(change), call);
   return append(std::move(change), call, [](bool) {});
 }
 
@@ -172,8 +178,12 @@ Async<model::Outcome> Coordinator::heartbeat(AgentlessChange change, const Call&
   if (!check || check->spec.ttl <= Duration::zero()) return model::check_has_no_ttl(change.id);
   expiry_.set(key, base::deadline_after(now(), check->spec.ttl));
   Tracked& tracked = tracked_.at(key);
-  tracked.heard_at = now();
   tracked.extended = false;
+  if (change.is_late) {  // it shows that the instance lives, but a later status may have overtaken it
+    if (change.status == check->record->status && writes_.is_settled(key)) return model::Outcome();
+    return refused_as_late();
+  }
+  tracked.heard_at = now();
   set_may_reap(key, change.status == model::kCritical);
   if (tracked.overdue_since && reaping_.contains(key)) reaping_.set(key, now());
   change.output =
@@ -327,10 +337,10 @@ void Coordinator::tick() {
   const auto has_room = [&] {
     return now() >= writes_from_ && own_writes_ < kMaxOwnWrites && steps++ < 2 * kMaxOwnWrites;
   };
-  if (!contact_.is_interrupted()) {
-    while (expiry_.next().value_or(Duration::max()) <= now() && has_room()) expire(*expiry_.take_due(now()));
-    while (reaping_.next().value_or(Duration::max()) <= now() && has_room()) reap(*reaping_.take_due(now()));
-  }
+  const auto is_due = [&](const health::Deadlines& deadlines) {
+    return !contact_.is_interrupted() && deadlines.next().value_or(Duration::max()) <= now();
+  };
+  while (is_due(expiry_) && has_room()) expire(*expiry_.take_due(now()));
   for (auto next = verdicts_.begin(); next != verdicts_.end();) {
     const auto current = next++;
     if (writes_.is_in_flight(current->first)) continue;
@@ -340,6 +350,8 @@ void Coordinator::tick() {
     if (check && is_news(entry.key(), *check->record, entry.mapped()))
       set_status(entry.key(), *check, entry.mapped());
   }
+  // Last, so that removals never hold up statuses.
+  while (is_due(reaping_) && has_room()) reap(*reaping_.take_due(now()));
   if (steps > 2 * kMaxOwnWrites) tick_in(Duration::zero());
   if (contact_.is_unreliable() && contact_.is_interrupted()) hand_over();
 }
@@ -368,13 +380,13 @@ void Coordinator::reap(const std::string& key) {
   if (const Duration due = earliest_removal(*check, tracked_.at(key)); due > now())
     return reaping_.set(key, due);
   reaping_.set(key, now() + kWriteRetry);
-  // A removal cannot be withdrawn, so it must not wait in a log that does not commit. An empty transaction
-  // tests the log, and settles the writes that have timed out.
+  const model::HealthCheck& record = *check->record;
+  // A removal cannot be withdrawn, so it must not wait in a log that does not commit. A transaction that
+  // changes nothing tests the log, and settles the writes that have timed out.
   if (now() - committed_at_ > 2 * kWriteRetry || !writes_.is_settled(key)) {
-    if (own_writes_ == 0) write({}, {}, [](bool) {});
+    if (own_writes_ == 0) write({}, {model::CheckOperation{"get", record}}, [](bool) {});
     return;
   }
-  const model::HealthCheck& record = *check->record;
   model::ServiceInstance service;
   service.id = record.service_id;
   service.name = record.service_name;
@@ -395,9 +407,9 @@ Duration Coordinator::earliest_removal(const Check& check, Tracked& tracked) {
   // A passing heartbeat may have been lost in that outage or with a failing server, so wait for the next.
   // A server that stays away prolongs the wait neither for a silent instance nor for one that keeps failing.
   if (!tracked.overdue_since) tracked.overdue_since = now();
+  const Duration next_by = base::deadline_after(std::max(tracked.heard_at, counted_from), check.spec.ttl);
   const Duration lost_at =
-      std::max(counted_from, std::min({roster_.degraded_at(), *tracked.overdue_since,
-                                       base::deadline_after(tracked.heard_at, check.spec.ttl)}));
+      std::max(counted_from, std::min({roster_.degraded_at(), *tracked.overdue_since, next_by}));
   return tracked.heard_at < lost_at ? base::deadline_after(lost_at, check.spec.ttl) : now();
 }
 

@@ -24,8 +24,8 @@ class ServerChecks {
   virtual void lead(bool leads) = 0;
   /// @}
 
-  /// At any server: whether it takes a caller's agentless write now, to carry out or to forward.
-  virtual Status accepts_writes() const = 0;
+  /// At any server: whether a request that it reads now may have waited through a pause of this process.
+  virtual bool has_just_resumed() const = 0;
 
   /// \name At the leader, for a valid and authorized request
   /// @{

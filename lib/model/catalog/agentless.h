@@ -101,6 +101,8 @@ struct AgentlessChange {
   std::string status{}, output{};
   std::string datacenter{};  ///< set by the leader
   std::optional<CheckReport> report{};
+  /// It may have waited at a paused server, and its caller may have sent a later one elsewhere. Never logged.
+  bool is_late = false;
 
   std::string_view verb_name() const {
     return verb == Verb::kUnknown ? "unknown" : kVerbNames.at(static_cast<std::size_t>(verb));
@@ -128,6 +130,7 @@ void describe(Archive& archive, R& change) {
   archive.field("Output", change.output, {.omit_empty = true});
   archive.field("Datacenter", change.datacenter, {.omit_empty = true});
   archive.field("Report", change.report, {.omit_empty = true});
+  archive.field("Late", change.is_late, {.omit_empty = true});
 }
 
 /// Whether it has the parts that its verb needs. kInvalidArgument.

@@ -199,6 +199,29 @@ TEST_CASE("a server that resumes from a pause does not execute outdated requests
   CHECK(fleet.write(paused, "agent/check/pass/service:a") == "200 ");
 }
 
+TEST_CASE("a heartbeat that has waited at a paused server keeps its instance passing", "[node][agentless]") {
+  AgentlessFleet fleet;
+  REQUIRE(fleet.enrol("a", kPassingTtl) == "200 ");
+  const std::string unchanged = fleet.read(fleet.leader, "health/checks/web");
+  Fleet::Waiting<std::string> reply;
+  const auto unread = fleet.machine(fleet.follower).make_timer();
+  unread->start(
+      1s, [&] { reply = Fleet::begin(fleet.send(fleet.follower, "PUT", "agent/check/pass/service:a")); });
+  fleet.world.pause(fleet.machine(fleet.follower), 12s);
+  fleet.world.run_for(18s);
+  CHECK(*reply->value() == "200 ");
+  CHECK(fleet.read(fleet.leader, "health/checks/web") == unchanged);
+}
+
+TEST_CASE("a follower does not repeat what a resumed leader has refused", "[node][agentless]") {
+  AgentlessFleet fleet([](agent::Config& config) { config.raft_multiplier = 10; });
+  REQUIRE(fleet.enrol("a", kPassingTtl) == "200 ");
+  fleet.world.pause(fleet.machine(fleet.leader), 3300ms);
+  CHECK_THAT(fleet.write(fleet.follower, "agent/service/deregister/a"), mentions("was paused"));
+  fleet.world.run_for(3s);
+  CHECK(fleet.health() == "p");
+}
+
 TEST_CASE("a catalog write earns no quota from an agentless check", "[node][agentless]") {
   AgentlessFleet fleet([](agent::Config& config) { config.agentless.max_probes_per_second = 1; }, 1);
   const std::string probe = R"("TCP": "10.1.0.1:80", "Interval": )";

@@ -120,6 +120,17 @@ TEST_CASE("a missing server delays a removal by at most one heartbeat", "[node][
   CHECK(fleet.health(fleet.leader).empty());
 }
 
+TEST_CASE("a new leader also waits for a heartbeat that a follower has lost", "[node][agentless]") {
+  AgentlessFleet fleet;
+  REQUIRE(fleet.enrol("a", R"("TTL": "90s", "DeregisterCriticalServiceAfter": "1m")") == "200 ");
+  REQUIRE_THAT(*fleet.wait_for(fleet.send(0, "POST", "operator/raft/transfer-leader")), StartsWith("200"));
+  fleet.world.run_for(55s);
+  const std::size_t leader = fleet.await_leader();
+  fleet.crash((leader + 1) % 3);
+  fleet.world.run_for(80s);
+  CHECK(fleet.write(leader, "agent/check/pass/service:a") == "200 ");
+}
+
 TEST_CASE("no removal waits in a log that cannot commit", "[node][agentless]") {
   AgentlessFleet fleet;
   const auto set_followers_disks = [&](const env::FileFaults& faults) {

@@ -102,7 +102,7 @@ TEST_CASE("instances that no server checks do not stay healthy", "[node][agentle
   fleet.world.run_for(2min);
   CHECK(fleet.write(fleet.follower, "agent/check/pass/service:b") == "200 ");
   CHECK(fleet.health() == "ppc");
-  CHECK(fleet.becomes("pp", 3min));
+  CHECK(fleet.becomes("pp", 4min));  // two TTLs after the second server began, since the third never reports
 }
 
 TEST_CASE("short terms of a server with the setting keep no dead instance healthy", "[node][agentless]") {

@@ -58,6 +58,7 @@ TEST_CASE_METHOD(LimitedState, "a full state refuses only new data, until some i
   CHECK(put(0).ok());
   CHECK(offer("web", "connection refused").ok());
   CHECK(limit.admit(model::SessionCommand{}, 500).ok());
+  CHECK(limit.admit(model::TxnCommand{{model::CheckOperation{"get", {}}}}, 500).ok());  // precedes a removal
   CHECK(limit.admit(model::KvOperation{Verb::kLock, "leader", "me"}, 500).ok());
 
   REQUIRE(write(model::KvOperation{Verb::kDeleteTree, "k/", ""}).ok());
