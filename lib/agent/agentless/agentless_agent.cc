@@ -58,7 +58,7 @@ Async<Unit> AgentlessAgent::apply(model::AgentlessChange change, Call call) {
           // Clients match an agent's messages, which must not depend on the server that they reach.
           const Status failure = outcome.status();
           std::string text = failure.message();
-          if (failure.code() != Code::kUnknownOutcome && text.starts_with(model::kRelayedFailure))
+          while (failure.code() != Code::kUnknownOutcome && text.starts_with(model::kRelayedFailure))
             text.erase(0, model::kRelayedFailure.size());
           done(base::reworded(failure, std::move(text)));
         });

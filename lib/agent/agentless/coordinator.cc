@@ -176,22 +176,29 @@ Async<model::Outcome> Coordinator::heartbeat(AgentlessChange change, const Call&
   index_.refresh(key);
   const std::optional<Check> check = index_.find(key);
   if (!check || check->spec.ttl <= Duration::zero()) return model::check_has_no_ttl(change.id);
+  change.output =
+      policy_.discard_output ? "" : health::cut_output(change.output, policy_.output_limit(check->spec));
+  if (change.is_late) return take_late_heartbeat(key, *check, {change.status, change.output});
   expiry_.set(key, base::deadline_after(now(), check->spec.ttl));
   Tracked& tracked = tracked_.at(key);
   tracked.extended = false;
-  if (change.is_late) {  // it shows that the instance lives, but a later status may have overtaken it
-    if (change.status == check->record->status && writes_.is_settled(key)) return model::Outcome();
-    return refused_as_late();
-  }
   tracked.heard_at = now();
   set_may_reap(key, change.status == model::kCritical);
   if (tracked.overdue_since && reaping_.contains(key)) reaping_.set(key, now());
-  change.output =
-      policy_.discard_output ? "" : health::cut_output(change.output, policy_.output_limit(check->spec));
   if (!is_news(key, *check->record, {change.status, change.output})) return model::Outcome();
   tracked.written_at = now();
   return append(std::move(change), call,
                 [this, entry = writes_.begin(key)](bool committed) { end_write(entry, committed); });
+}
+
+/// It writes nothing, because a later heartbeat may have overtaken it.
+Result<model::Outcome> Coordinator::take_late_heartbeat(const std::string& key, const Check& check,
+                                                        const Verdict& verdict) {
+  if (check.record->status == verdict.status) expiry_.set(key, base::deadline_after(now(), check.spec.ttl));
+  if (verdict.status != model::kCritical && reaping_.contains(key))
+    reaping_.set(key, base::deadline_after(now(), std::max(reap_after(check), check.spec.ttl)));
+  if (is_news(key, *check.record, verdict)) return refused_as_late();
+  return model::Outcome();
 }
 
 /// The proposal starts at once, so that the log has the order in which this class decided.

@@ -67,6 +67,8 @@ class Coordinator {
 
   Async<model::Outcome> register_checks(model::AgentlessChange change, const Call& call);
   Async<model::Outcome> heartbeat(model::AgentlessChange change, const Call& call);
+  Result<model::Outcome> take_late_heartbeat(const std::string& key, const Check& check,
+                                             const Verdict& verdict);
   Async<model::Outcome> append(model::AgentlessChange change, const Call& call,
                                UniqueFunction<void(bool committed)> ended);
   model::Outcome take_report(const model::CheckReport& report);

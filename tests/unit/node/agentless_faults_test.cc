@@ -213,6 +213,22 @@ TEST_CASE("a heartbeat that has waited at a paused server keeps its instance pas
   CHECK(fleet.read(fleet.leader, "health/checks/web") == unchanged);
 }
 
+TEST_CASE("a refused heartbeat neither renews a TTL nor lets a removal pass", "[node][agentless]") {
+  AgentlessFleet fleet;
+  REQUIRE(fleet.enrol("recovered", R"("TTL": "9s", "DeregisterCriticalServiceAfter": "1m")") == "200 ");
+  fleet.world.run_for(45s);
+  REQUIRE(fleet.enrol("failing", kPassingTtl) == "200 ");
+  const auto unread = fleet.machine(fleet.follower).make_timer();
+  unread->start(1s, [&] {
+    for (const char* path : {"agent/check/fail/service:failing", "agent/check/pass/service:recovered"})
+      Fleet::begin(fleet.send(fleet.follower, "PUT", path));
+  });
+  fleet.world.pause(fleet.machine(fleet.follower), 12s);
+  fleet.world.run_for(20s);
+  CHECK(fleet.health(fleet.leader) == "cc");
+  CHECK(fleet.becomes("c", 1min));
+}
+
 TEST_CASE("a follower does not repeat what a resumed leader has refused", "[node][agentless]") {
   AgentlessFleet fleet([](agent::Config& config) { config.raft_multiplier = 10; });
   REQUIRE(fleet.enrol("a", kPassingTtl) == "200 ");
