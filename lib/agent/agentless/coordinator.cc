@@ -194,9 +194,16 @@ Async<model::Outcome> Coordinator::heartbeat(AgentlessChange change, const Call&
 /// It writes nothing, because a later heartbeat may have overtaken it.
 Result<model::Outcome> Coordinator::take_late_heartbeat(const std::string& key, const Check& check,
                                                         const Verdict& verdict) {
-  if (check.record->status == verdict.status) expiry_.set(key, base::deadline_after(now(), check.spec.ttl));
-  if (verdict.status != model::kCritical && reaping_.contains(key))
+  Tracked& tracked = tracked_.at(key);
+  const bool fails = verdict.status == model::kCritical;
+  if (fails == (check.record->status == model::kCritical)) {
+    expiry_.set(key, base::deadline_after(now(), check.spec.ttl));
+    tracked.extended = false;
+  }
+  if (!fails && reaping_.contains(key)) {
     reaping_.set(key, base::deadline_after(now(), std::max(reap_after(check), check.spec.ttl)));
+    tracked.overdue_since.reset();
+  }
   if (is_news(key, *check.record, verdict)) return refused_as_late();
   return model::Outcome();
 }

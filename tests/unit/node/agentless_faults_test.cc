@@ -203,13 +203,17 @@ TEST_CASE("a heartbeat that has waited at a paused server keeps its instance pas
   AgentlessFleet fleet;
   REQUIRE(fleet.enrol("a", kPassingTtl) == "200 ");
   const std::string unchanged = fleet.read(fleet.leader, "health/checks/web");
+  const std::string verb = GENERATE("pass", "warn");
   Fleet::Waiting<std::string> reply;
   const auto unread = fleet.machine(fleet.follower).make_timer();
-  unread->start(
-      1s, [&] { reply = Fleet::begin(fleet.send(fleet.follower, "PUT", "agent/check/pass/service:a")); });
+  unread->start(1s, [&] {
+    reply = Fleet::begin(fleet.send(fleet.follower, "PUT", "agent/check/" + verb + "/service:a"));
+  });
   fleet.world.pause(fleet.machine(fleet.follower), 12s);
-  fleet.world.run_for(18s);
-  CHECK(*reply->value() == "200 ");
+  fleet.world.run_for(15s);
+  fleet.crash(fleet.follower);  // the renewed TTL has its grace again
+  fleet.world.run_for(9s);
+  CHECK_THAT(*reply->value(), mentions(verb == "pass" ? "200" : "was paused"));
   CHECK(fleet.read(fleet.leader, "health/checks/web") == unchanged);
 }
 
