@@ -129,7 +129,8 @@ def register_and_revoke(node, service):
 def check_name_is_hidden(node, name):
     resources = ("key", "node", "service")
     for missing in (None, *resources):
-        rules = 'operator = "read"' + "".join(f'\n{each}_prefix "" {{ policy = "read" }}' for each in resources if each != missing)
+        reads = [f'{each}_prefix "" {{ policy = "read" }}' for each in resources if each != missing]
+        rules = "\n".join(['operator = "read"', *reads])
         policy = node.write("acl/policy", {"Name": f"doctor-{missing}", "Rules": rules})
         token = node.write("acl/token", {"Policies": [{"ID": policy["ID"]}]})["SecretID"]
         expect(f"the name, for a token that lacks {missing}", name in node.ask("GET", "operator/doctor", token=token).text,
