@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "lib/foundation/deflate/crc32.h"
+#include "lib/foundation/env/computed_by.h"
 
 namespace discovery::raft {
 namespace {
@@ -24,15 +25,6 @@ Message with_bytes(Message message, std::string bytes, std::optional<SnapshotReq
   request.piece = piece;
   request.stored.reset();
   return message;
-}
-
-/// Calls `done` on the loop with the result of `work`, or at once if the workers refuse it.
-template <class Outcome>
-void run_on(env::Workers& workers, std::function<Outcome()> work, const std::function<void(Outcome)>& done) {
-  const auto outcome = std::make_shared<std::optional<Outcome>>();
-  const Status begun = workers.run([outcome, work = std::move(work)] { outcome->emplace(work()); },
-                                   [outcome, done] { done(std::move(**outcome)); });
-  if (!begun.ok()) done(begun);
 }
 
 }  // namespace
@@ -97,11 +89,11 @@ void SnapshotTransfer::send(const Server& to, Message request) {
 
 void SnapshotTransfer::send_whole(const Server& to, Message request) {
   const auto read = [state = state_in(request)] { return state->read_all(); };
-  run_on<Result<std::string>>(*disk_, read,
-                              [this, to, request = std::move(request)](Result<std::string> bytes) {
-                                if (!bytes.ok()) return give_up(request, bytes.status());
-                                transport_.send(to, with_bytes(request, *std::move(bytes), std::nullopt));
-                              });
+  env::computed_by<std::string>(*disk_, read)
+      .then([this, to, request = std::move(request)](Result<std::string> bytes) {
+        if (!bytes.ok()) return give_up(request, bytes.status());
+        transport_.send(to, with_bytes(request, *std::move(bytes), std::nullopt));
+      });
 }
 
 void SnapshotTransfer::read_piece(Outgoing& transfer, std::uint64_t offset) {
@@ -116,8 +108,9 @@ void SnapshotTransfer::read_piece(Outgoing& transfer, std::uint64_t offset) {
     found->second.reading = false;
     send_piece(found->second, offset, *std::move(bytes));
   };
-  run_on<Result<std::string>>(
-      *disk_, [cursor = transfer.cursor, offset] { return cursor->read(offset); }, done);
+  env::computed_by<std::string>(*disk_, [cursor = transfer.cursor, offset] {
+    return cursor->read(offset);
+  }).then(done);
 }
 
 void SnapshotTransfer::send_piece(const Outgoing& transfer, std::uint64_t offset, std::string bytes) {
@@ -185,31 +178,31 @@ void SnapshotTransfer::store_piece(Message message, std::uint64_t term) {
   incoming_->writing = true;
   const std::shared_ptr<Spool> spool = incoming_->spool;
   if (incoming_->size >= kPieceBytes) close_when_unused(spool);
-  const auto write = [spool, part = std::get<SnapshotRequest>(message.body)] {
+  const auto write = [spool, part = std::get<SnapshotRequest>(message.body)]() -> Result<Unit> {
     Status status = spool->append(*part.state);
     if (status.ok() && part.piece->offset == 0) status = spool->expect(part.piece->total);
-    return status.ok() && spool->content().size() == part.piece->total ? spool->finish() : status;
+    if (status.ok() && spool->content().size() == part.piece->total) status = spool->finish();
+    if (!status.ok()) return status;
+    return Unit();
   };
-  run_on<Status>(*disk_, write,
-                 [this, spool, term, message = std::move(message)](const Status& written) mutable {
-                   if (!incoming_ || incoming_->spool != spool)
-                     return acknowledge(message, term, std::nullopt);
-                   if (!written.ok()) {
-                     incoming_.reset();
-                     options_.report_failure("store a snapshot from the leader", written);
-                     return acknowledge(message, term, std::nullopt);
-                   }
-                   auto& request = std::get<SnapshotRequest>(message.body);
-                   incoming_->writing = false;
-                   incoming_->size = spool->content().size();
-                   if (incoming_->size != request.piece->total)
-                     return acknowledge(message, term, incoming_->size);
-                   incoming_.reset();
-                   request.state.reset();
-                   request.piece.reset();
-                   request.stored = std::shared_ptr<const base::Blob>(spool, &spool->content());
-                   options_.deliver(std::move(message));
-                 });
+  env::computed_by<Unit>(*disk_, write)
+      .then([this, spool, term, message = std::move(message)](const Result<Unit>& written) mutable {
+        if (!incoming_ || incoming_->spool != spool) return acknowledge(message, term, std::nullopt);
+        if (!written.ok()) {
+          incoming_.reset();
+          options_.report_failure("store a snapshot from the leader", written.status());
+          return acknowledge(message, term, std::nullopt);
+        }
+        auto& request = std::get<SnapshotRequest>(message.body);
+        incoming_->writing = false;
+        incoming_->size = spool->content().size();
+        if (incoming_->size != request.piece->total) return acknowledge(message, term, incoming_->size);
+        incoming_.reset();
+        request.state.reset();
+        request.piece.reset();
+        request.stored = std::shared_ptr<const base::Blob>(spool, &spool->content());
+        options_.deliver(std::move(message));
+      });
 }
 
 // --- closing files ---------------------------------------------------------------------------------------
