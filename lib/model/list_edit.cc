@@ -13,9 +13,10 @@ constexpr std::size_t kMaxComparedRows = 16384;
 }  // namespace
 
 std::string instance_key(const CheckServiceNode& row) {
-  std::string key = base::to_lower(row.node->name);
-  key += '\0';
-  key += base::to_lower(row.service->id);
+  std::string key;
+  key.reserve(row.node->name.size() + 1 + row.service->id.size());
+  key.append(row.node->name.view()).append(1, '\0').append(row.service->id.view());
+  for (char& byte : key) byte = base::to_lower(byte);
   return key;
 }
 
