@@ -3,7 +3,6 @@
 #include <httplib.h>
 #include <unistd.h>
 
-#include <atomic>
 #include <deque>
 #include <fstream>
 #include <iterator>
@@ -107,21 +106,9 @@ std::string FakeAgent::only_line() const {
   return all.size() == 1 ? all[0].line : std::to_string(all.size()) + " requests";
 }
 
-TemporaryFile::TemporaryFile(const std::string& name, const std::string& content) {
-  static std::atomic<int> serial{0};
-  path_ = std::filesystem::temp_directory_path() /
-          ("discoveryd_cli_test." + std::to_string(::getpid()) + "." + std::to_string(++serial) + "." + name);
-  std::ofstream(path_, std::ios::binary) << content;
-}
-
 std::string TemporaryFile::content() const {
   std::ifstream stream(path_, std::ios::binary);
   return {std::istreambuf_iterator<char>(stream), {}};
-}
-
-TemporaryFile::~TemporaryFile() {
-  std::error_code ignored;
-  std::filesystem::remove(path_, ignored);
 }
 
 Environment environment_of(const Variables& variables) {

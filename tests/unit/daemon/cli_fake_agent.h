@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "daemon/cli/cli.h"
+#include "tests/support/temporary_directory.h"
 
 namespace discovery::cli::testing {
 
@@ -61,17 +62,16 @@ class FakeAgent {
 /// A file that is there as long as this object.
 class TemporaryFile {
  public:
-  /// `name` is the end of its name.
-  TemporaryFile(const std::string& name, const std::string& content);
-  ~TemporaryFile();
-  TemporaryFile(const TemporaryFile&) = delete;
-  TemporaryFile& operator=(const TemporaryFile&) = delete;
-  std::string path() const { return path_.string(); }
+  /// `name` is the last part of its path.
+  TemporaryFile(const std::string& name, const std::string& content)
+      : path_(directory_.write(name, content)) {}
+  std::string path() const { return path_; }
   /// What is in it by now.
   std::string content() const;
 
  private:
-  std::filesystem::path path_;
+  test::TemporaryDirectory directory_;
+  std::string path_;
 };
 
 /// How a run of the command line ended.
