@@ -70,8 +70,9 @@ class Server(Process):
     def has_kept(self, content):
         return any(path.read_bytes() == content for path in self.raft.glob("damaged/*/*"))
 
-    def recover(self, *others):
+    def recover(self, *others, as_replica=False):
         peers = [{"id": (one.raft.parent / "node-id").read_text(), "address": f"{one.address}:8300"} for one in (self, *others)]
+        peers[0]["non_voter"] = as_replica
         (self.raft / "peers.json").write_text(json.dumps(peers))
         self.start()
 
@@ -288,14 +289,19 @@ def recovery_beside_cluster():
         wait_for("the other cluster's key", lambda: call(CLIENT, "kv/data/theirs"))
 
 
-def abandoned_recovery():
+def abandoned_recovery(as_replica=False):
     *others, recovered = servers = cluster()
+    if as_replica:
+        command(DAEMON, "operator", "autopilot", "set-config", f"-http-addr={SERVERS[0]}:8500", "-server-stabilization-time=1h")
+        others, recovered = servers[:2], Server(OTHER)  # it stays a non-voter
+        servers.append(recovered)
+        wait_for("the replica's state", lambda: others[0].put("replica") or own_keys(OTHER, "replica"))
     start_client(CLIENT, SERVERS)
     wait_for("a write", lambda: call(CLIENT, "kv/data/key", 1))
     for server in servers:
         server.kill()
     with step("a client agent does not follow a recovery that has had no leader"):
-        recovered.recover(others[0])
+        recovered.recover(others[0], as_replica=as_replica)
         wait_for("the failures", lambda: live_members(CLIENT) == {CLIENT, recovered.address}, 60)
         for server in others:
             Server(server.address, join=(*SERVERS, CLIENT))
@@ -384,7 +390,7 @@ SCENARIOS = {
     each.__name__: each
     for each in (other_cluster, replaced_founder, removed_snapshots, renamed_server, lost_servers_return,
                  recovery_beside_cluster, abandoned_recovery)
-}
+} | {"abandoned_recovery-replica": functools.partial(abandoned_recovery, as_replica=True)}
 if OLD:
     SCENARIOS |= {
         "former_cluster-old": functools.partial(former_cluster_without_id, False),
