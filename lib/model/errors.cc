@@ -61,6 +61,7 @@ constexpr KnownClause kKnownClauses[] = {
     {"no leader is known, or a majority", Code::kUnavailable},
     {"this server has not yet applied", Code::kUnavailable},
     {"the leader has not reported", Code::kUnavailable},
+    {"the caller stopped waiting", Code::kUnavailable},
     {"too many snapshots", Code::kResourceExhausted},
     {"the state is full", Code::kResourceExhausted},
     {"the state may be full", Code::kResourceExhausted},

@@ -11,6 +11,7 @@ import subprocess
 import time
 
 from harness import cluster
+from harness.abandoned import check_abandoned_writes
 from harness.agent import BUILD, JUDGE_TIMING, ROOT
 from harness.check import expect, until
 from harness.cluster import SERVERS, healthy_leader, spawn
@@ -76,6 +77,8 @@ def scenario():
             servers[address] = cluster.start_server(address, "-config-file=server.hcl")
             healthy_leader()
             time.sleep(TTL)  # until TTLs are no longer extended
+
+    check_abandoned_writes(servers, pause=1, count=12, balancer=BALANCER)
 
     for name, program in programs.items():
         expect(f"the exit status of {name}", program.poll(), None)

@@ -1,7 +1,5 @@
 #include "lib/agent/agentless/agentless_agent.h"
 
-#include <algorithm>
-#include <memory>
 #include <utility>
 
 #include "lib/agent/local/content_hash.h"
@@ -49,20 +47,10 @@ struct AgentlessAgent::Reader {
 
 Async<Unit> AgentlessAgent::apply(model::AgentlessChange change, Call call) {
   if (Status status = complete(change); !status.ok()) return status;
-  model::AgentlessCommand command{std::make_shared<const model::AgentlessChange>(std::move(change))};
-  return Async<Unit>::pending([&backend = parts_.backend, command = std::move(command),
-                               call = std::move(call)](Async<Unit>::Callback done) {
-    backend.apply(command, call)
-        .then([done = std::move(done)](const Result<model::Outcome>& outcome) mutable {
-          if (outcome.ok()) return done(Unit());
-          // Clients match an agent's messages, which must not depend on the server that they reach.
-          const Status failure = outcome.status();
-          std::string text = failure.message();
-          while (failure.code() != Code::kUnknownOutcome && text.starts_with(model::kRelayedFailure))
-            text.erase(0, model::kRelayedFailure.size());
-          done(base::reworded(failure, std::move(text)));
-        });
-  });
+  return Async<Unit>::pending(
+      [this, change = std::move(change), call = std::move(call)](Async<Unit>::Callback done) mutable {
+        sender_.send(std::move(change), std::move(call), std::move(done));
+      });
 }
 
 Async<Unit> AgentlessAgent::register_service(model::ServiceSpec spec, Call call) {
@@ -100,33 +88,11 @@ Async<Unit> AgentlessAgent::update_check(std::string id, std::string status, std
   if (parts_.own.has_check(id))
     return parts_.guarded_own.update_check(std::move(id), std::move(status), std::move(output),
                                            std::move(call));
-  model::AgentlessChange change{.verb = Request::kUpdateCheck,
-                                .id = std::move(id),
-                                .status = std::move(status),
-                                .output = std::move(output)};
-  return Async<Unit>::pending([this, change = std::move(change),
-                               call = std::move(call)](Async<Unit>::Callback done) {
-    // A later retry could overwrite the caller's next report.
-    const Duration patience =
-        call.timeout > Duration::zero() ? std::min(call.timeout, Contact::kOutage) : Contact::kOutage;
-    send_heartbeat(change, call, /*retries=*/2, parts_.env.clock().monotonic() + patience, std::move(done));
-  });
-}
-
-void AgentlessAgent::send_heartbeat(const model::AgentlessChange& change, const Call& call, int retries,
-                                    Duration until, Async<Unit>::Callback done) {
-  apply(change, call)
-      .then([this, change, call, retries, until, life = lifetime_.token(),
-             done = std::move(done)](Result<Unit> result) mutable {
-        if (result.status().code() != Code::kUnknownOutcome || retries == 0 || life.expired() ||
-            call.stop.stop_requested() || parts_.env.clock().monotonic() >= until)
-          return done(std::move(result));
-        // The first attempt may have been applied, so a failure must not claim that nothing was changed.
-        send_heartbeat(change, call, retries - 1, until,
-                       [first = std::move(result), done = std::move(done)](const Result<Unit>& next) mutable {
-                         done(next.ok() ? next : first);
-                       });
-      });
+  return apply({.verb = Request::kUpdateCheck,
+                .id = std::move(id),
+                .status = std::move(status),
+                .output = std::move(output)},
+               std::move(call));
 }
 
 Async<Unit> AgentlessAgent::set_service_maintenance(std::string id, bool enable, std::string reason,

@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "lib/agent/agentless/change_sender.h"
 #include "lib/agent/agentless/cluster_checks.h"
 #include "lib/agent/local/local_agent.h"
 #include "lib/foundation/base/lifetime.h"
@@ -22,14 +23,19 @@ class AgentlessAgent final : public model::LocalAgent {
     env::Env& env;
     server::Server& server;
     model::Backend& backend;  ///< for writes, with the callers' limits
+    env::Loops& loops;
     const ClusterChecks& checks;
     agent::NodeAgent& own;
     model::LocalAgent& guarded_own;  ///< the same with ACLs
     bool conceal = false;
   };
-  explicit AgentlessAgent(Parts parts) : parts_(parts) {}
-  /// Before the parts are destroyed. Pending reads then fail.
-  void stop() { lifetime_.end(); }
+  explicit AgentlessAgent(Parts parts)
+      : parts_(parts), sender_(parts.env, parts.server, parts.backend, parts.loops) {}
+  /// Before the parts are destroyed. Pending reads and unsent writes then fail.
+  void stop() {
+    lifetime_.end();
+    sender_.stop();
+  }
 
   Async<Unit> register_service(model::ServiceSpec spec, Call call) override;
   Async<Unit> deregister_service(std::string id, Call call) override;
@@ -54,9 +60,6 @@ class AgentlessAgent final : public model::LocalAgent {
   struct Reader;
 
   Async<Unit> apply(model::AgentlessChange change, Call call);
-  /// Sends it again, up to `retries` times and before `until`, if its connection to the leader breaks.
-  void send_heartbeat(const model::AgentlessChange& change, const Call& call, int retries, Duration until,
-                      Async<Unit>::Callback done);
   /// Calls `look` with a current state and the caller's permissions.
   template <class T>
   Async<T> read(const Call& call, std::function<Async<T>(const Reader&)> look);
@@ -66,6 +69,7 @@ class AgentlessAgent final : public model::LocalAgent {
                                std::function<Async<std::vector<Row>>(const Reader&)> look);
 
   const Parts parts_;
+  ChangeSender sender_;
   base::Lifetime lifetime_;
 };
 

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "lib/agent/agentless/unchecked.h"
+#include "lib/cluster/state/agentless.h"
 
 namespace discovery::agentless {
 
@@ -34,7 +34,8 @@ Status ClusterChecks::health() const {
   if (coordinator_) add(coordinator_->health());
   add(index_.health());
   if (coordinator_) add(coordinator_->restrictions());
-  if (are_external_checks_released(server_.store().snapshot())) {
+  const model::NodePtr node = state::agentless_node(server_.store().snapshot());
+  if (node && !state::claims_external_checks(node)) {
     add({Code::kFailedPrecondition,
          "external checks would keep their statuses if no server ran them. Unless you are turning the "
          "feature off, remove the metadata external-checks from the node _agentless"});
@@ -43,14 +44,8 @@ Status ClusterChecks::health() const {
 }
 
 Status ClusterChecks::readiness() const {
-  if (has_just_resumed()) return {Code::kUnavailable, "this server has just resumed from a pause"};
   if (coordinator_ || !prober_ || !prober_->is_cut_off()) return {};
   return {Code::kUnavailable, "this server's requests do not reach the leader"};
-}
-
-/// No other server can have overtaken a single one.
-bool ClusterChecks::has_just_resumed() const {
-  return pauses_.has_just_resumed() && server_.log().peer_addresses().size() > 1;
 }
 
 std::string ClusterChecks::server_of(const model::HealthCheck& check) const {

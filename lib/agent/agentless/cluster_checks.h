@@ -5,7 +5,6 @@
 
 #include "lib/agent/agentless/check_index.h"
 #include "lib/agent/agentless/coordinator.h"
-#include "lib/agent/agentless/pause_detector.h"
 #include "lib/agent/agentless/prober.h"
 #include "lib/agent/agentless/takeover.h"
 #include "lib/cluster/server/server_checks.h"
@@ -41,7 +40,6 @@ class ClusterChecks final : private server::ServerChecks {
   void on_commit(const state::Aftermath& aftermath) override;
   void on_restore() override;
   void lead(bool leads) override;
-  bool has_just_resumed() const override;
   Async<model::Outcome> carry_out(model::AgentlessChange change, const Call& call) override;
   Result<Reservation> admit(model::Command& command) override;
 
@@ -49,7 +47,6 @@ class ClusterChecks final : private server::ServerChecks {
   server::Server& server_;
   Options options_;
   CheckIndex index_;
-  PauseDetector pauses_{env_};
   std::optional<Prober> prober_;            ///< from start() on
   std::optional<Takeover> takeover_;        ///< likewise
   std::optional<Coordinator> coordinator_;  ///< while this server leads

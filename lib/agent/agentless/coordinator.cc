@@ -30,11 +30,6 @@ constexpr std::size_t kMaxListedPending = 512;
 
 std::string key_of(std::string_view check_id) { return state::table_key({model::kAgentlessNode, check_id}); }
 
-/// Not kUnavailable, which a follower would retry in no particular order.
-Status refused_as_late() {
-  return {Code::kFailedPrecondition, "a server was paused, so this request may be outdated; send it again"};
-}
-
 bool has_failed(const model::HealthCheck& record) {
   return record.status == model::kCritical && !is_unchecked(record);
 }
@@ -94,7 +89,7 @@ void Coordinator::on_check(const std::string& key, const Check* check) {
   if (added) {
     entry->second.judge = {check->spec, record, known_since};
     entry->second.may_reap = !check->is_external && !check->spec.runs() && has_failed(record);
-    if (check->defined > inherited_up_to_) entry->second.heard_at = now();
+    if (check->defined > inherited_up_to_) entry->second.removal.note_heartbeat(now());
   }
 
   const bool can_expire =
@@ -104,7 +99,7 @@ void Coordinator::on_check(const std::string& key, const Check* check) {
     reaping_.clear(key);
   } else if (!reaping_.contains(key)) {
     reaping_.set(key, base::deadline_after(now(), reap_after(*check)));
-    entry->second.overdue_since.reset();
+    entry->second.removal.restart();
   }
 }
 
@@ -112,16 +107,22 @@ void Coordinator::on_check(const std::string& key, const Check* check) {
 
 Async<model::Outcome> Coordinator::carry_out(AgentlessChange change, const Call& call) {
   if (change.report) return take_report(*change.report);
+  if (change.verb == AgentlessChange::Verb::kTicket)
+    return model::Outcome{.id = codec::to_msgpack(order_.issue(now()))};
   if (Status status = complete(change); !status.ok()) return status;
+  std::string_view instance = change.id;
+  const state::Snapshot state = server_.store().snapshot();
   if (change.service) {
     change.datacenter = datacenter_;
   } else {
-    const model::ServicePtr service = state::agentless_target(server_.store().snapshot(), change);
+    const model::ServicePtr service = state::agentless_target(state, change);
     if (!service) return change.not_found();
     change.service_name = service->name.str();
+    instance = service->id.view();
   }
+  const model::WriteTicket ticket = change.ticket ? *std::exchange(change.ticket, {}) : order_.issue(now());
+  if (!order_.admit(ticket, change, instance, now())) return model::Outcome{.id = kTicketRefused};
   if (change.verb == AgentlessChange::Verb::kUpdateCheck) return heartbeat(std::move(change), call);
-  if (change.is_late) return refused_as_late();
   if (change.registers()) return register_checks(std::move(change), call);
   return append(std::move(change), call, [](bool) {});
 }
@@ -178,34 +179,16 @@ Async<model::Outcome> Coordinator::heartbeat(AgentlessChange change, const Call&
   if (!check || check->spec.ttl <= Duration::zero()) return model::check_has_no_ttl(change.id);
   change.output =
       policy_.discard_output ? "" : health::cut_output(change.output, policy_.output_limit(check->spec));
-  if (change.is_late) return take_late_heartbeat(key, *check, {change.status, change.output});
   expiry_.set(key, base::deadline_after(now(), check->spec.ttl));
   Tracked& tracked = tracked_.at(key);
   tracked.extended = false;
-  tracked.heard_at = now();
+  tracked.removal.note_heartbeat(now());
   set_may_reap(key, change.status == model::kCritical);
-  if (tracked.overdue_since && reaping_.contains(key)) reaping_.set(key, now());
+  if (tracked.removal.is_overdue() && reaping_.contains(key)) reaping_.set(key, now());
   if (!is_news(key, *check->record, {change.status, change.output})) return model::Outcome();
   tracked.written_at = now();
   return append(std::move(change), call,
                 [this, entry = writes_.begin(key)](bool committed) { end_write(entry, committed); });
-}
-
-/// It writes nothing, because a later heartbeat may have overtaken it.
-Result<model::Outcome> Coordinator::take_late_heartbeat(const std::string& key, const Check& check,
-                                                        const Verdict& verdict) {
-  Tracked& tracked = tracked_.at(key);
-  const bool fails = verdict.status == model::kCritical;
-  if (fails == (check.record->status == model::kCritical)) {
-    expiry_.set(key, base::deadline_after(now(), check.spec.ttl));
-    tracked.extended = false;
-  }
-  if (!fails && reaping_.contains(key)) {
-    reaping_.set(key, base::deadline_after(now(), std::max(reap_after(check), check.spec.ttl)));
-    tracked.overdue_since.reset();
-  }
-  if (is_news(key, *check.record, verdict)) return refused_as_late();
-  return model::Outcome();
 }
 
 /// The proposal starts at once, so that the log has the order in which this class decided.
@@ -391,8 +374,9 @@ void Coordinator::expire(const std::string& key) {
 void Coordinator::reap(const std::string& key) {
   const std::optional<Check> check = find_tracked(key);
   if (!check || !is_reapable(*check)) return;
-  if (const Duration due = earliest_removal(*check, tracked_.at(key)); due > now())
-    return reaping_.set(key, due);
+  const RemovalWait::Times times{now(), std::max(contact_.restored_at(), reaps_from_), roster_.degraded_at()};
+  const Duration due = tracked_.at(key).removal.earliest(times, reap_after(*check), check->spec.ttl);
+  if (due > times.now) return reaping_.set(key, due);
   reaping_.set(key, now() + kWriteRetry);
   const model::HealthCheck& record = *check->record;
   // A removal cannot be withdrawn, so it must not wait in a log that does not commit. A transaction that
@@ -413,18 +397,6 @@ void Coordinator::reap(const std::string& key) {
                          "Deregistered a service that was critical for too long",
                          {{"node", removed->node.view()}, {"service", removed->service_id.view()}});
         });
-}
-
-Duration Coordinator::earliest_removal(const Check& check, Tracked& tracked) {
-  const Duration counted_from = std::max(contact_.restored_at(), reaps_from_);
-  if (const Duration due = base::deadline_after(counted_from, reap_after(check)); due > now()) return due;
-  // A passing heartbeat may have been lost in that outage or with a failing server, so wait for the next.
-  // A server that stays away prolongs the wait neither for a silent instance nor for one that keeps failing.
-  if (!tracked.overdue_since) tracked.overdue_since = now();
-  const Duration next_by = base::deadline_after(std::max(tracked.heard_at, counted_from), check.spec.ttl);
-  const Duration lost_at =
-      std::max(counted_from, std::min({roster_.degraded_at(), *tracked.overdue_since, next_by}));
-  return tracked.heard_at < lost_at ? base::deadline_after(lost_at, check.spec.ttl) : now();
 }
 
 void Coordinator::set_status(const std::string& key, const Check& check, const Verdict& verdict) {

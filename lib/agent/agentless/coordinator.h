@@ -14,8 +14,10 @@
 #include "lib/agent/agentless/contact.h"
 #include "lib/agent/agentless/judge.h"
 #include "lib/agent/agentless/quota.h"
+#include "lib/agent/agentless/removal_wait.h"
 #include "lib/agent/agentless/roster.h"
 #include "lib/agent/agentless/write_ledger.h"
+#include "lib/agent/agentless/write_order.h"
 #include "lib/agent/health/deadlines.h"
 #include "lib/cluster/server/server.h"
 #include "lib/foundation/base/lifetime.h"
@@ -58,17 +60,14 @@ class Coordinator {
   struct Tracked : Definition {
     Judge judge{};
     Duration written_at{};
-    Duration heard_at{};                      ///< its definition or last heartbeat, if in this term
-    std::optional<Duration> overdue_since{};  ///< its removal
-    bool extended = false;                    ///< its TTL has had its grace since the last heartbeat
+    RemovalWait removal{};
+    bool extended = false;  ///< its TTL has had its grace since the last heartbeat
     /// Its latest verdict or heartbeat is an unrestricted failure, whether or not that could be written.
     bool may_reap = false;
   };
 
   Async<model::Outcome> register_checks(model::AgentlessChange change, const Call& call);
   Async<model::Outcome> heartbeat(model::AgentlessChange change, const Call& call);
-  Result<model::Outcome> take_late_heartbeat(const std::string& key, const Check& check,
-                                             const Verdict& verdict);
   Async<model::Outcome> append(model::AgentlessChange change, const Call& call,
                                UniqueFunction<void(bool committed)> ended);
   model::Outcome take_report(const model::CheckReport& report);
@@ -81,7 +80,6 @@ class Coordinator {
   void tick();
   void expire(const std::string& key);
   void reap(const std::string& key);
-  Duration earliest_removal(const Check& check, Tracked& tracked);
   void set_status(const std::string& key, const Check& check, const Verdict& verdict);
   void set_may_reap(const std::string& key, bool may_reap);
   void write(const std::string& key, model::TxnOperations operations,
@@ -112,6 +110,7 @@ class Coordinator {
   health::Deadlines expiry_, reaping_;
   std::map<std::string, Verdict> verdicts_;  ///< not yet proposed
   WriteLedger writes_;
+  WriteOrder order_{env_.random().next(), now()};
   std::size_t own_writes_ = 0;  ///< in flight, and no caller waits for them
   Quota quota_{server_.store(), index_, policy_};
   const std::unique_ptr<env::Timer> timer_;

@@ -135,9 +135,7 @@ void Prober::report_in(Duration delay) {
 
 /// Sessions need the node before any instance has registered, and under a leader without the setting.
 void Prober::ensure_node() {
-  if (server_.store().snapshot().table<state::NodeTable>().find(model::kAgentlessNode) != nullptr ||
-      std::exchange(creating_node_, true))
-    return;
+  if (state::agentless_node(server_.store().snapshot()) || std::exchange(creating_node_, true)) return;
   model::RegisterCommand node;
   node.node = model::kAgentlessNode;
   node.skip_node_update = true;

@@ -22,19 +22,12 @@ bool has_healthy_esm(const state::Snapshot& state) {
                      [&](const auto& instance) { return model::meets_health(query, instance.checks); });
 }
 
-/// The node shows that servers have run them. Gossip cannot, because it forgets failed servers.
+/// Gossip cannot tell, because it forgets failed servers.
 bool owns_external_checks(const state::Snapshot& state) {
-  return state.table<state::NodeTable>().find(model::kAgentlessNode) != nullptr &&
-         !are_external_checks_released(state) && !has_healthy_esm(state);
+  return state::claims_external_checks(state::agentless_node(state)) && !has_healthy_esm(state);
 }
 
 }  // namespace
-
-bool are_external_checks_released(const state::Snapshot& state) {
-  const auto* const node = state.table<state::NodeTable>().find(model::kAgentlessNode);
-  const auto* const choice = node != nullptr ? node->value()->meta.find("external-checks") : nullptr;
-  return choice != nullptr && *choice == "released";
-}
 
 UncheckedMarker::UncheckedMarker(env::Env& env, server::Server& server)
     : env_(env), server_(server), poll_timer_(env.make_timer()), sweep_timer_(env.make_timer()) {

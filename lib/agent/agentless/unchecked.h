@@ -12,9 +12,6 @@
 
 namespace discovery::agentless {
 
-/// Whether the operator has said that external checks keep their statuses while no server runs them.
-bool are_external_checks_released(const state::Snapshot& state);
-
 /// The part of a server without `agentless.enabled`. While such servers lead, nothing keeps the statuses
 /// current, so after a while the leader fails the checks; see is_unchecked(). Threads: the loop's.
 class UncheckedMarker {

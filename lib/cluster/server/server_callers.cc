@@ -170,12 +170,6 @@ Async<acl::IdentityPtr> Server::identify(const std::string& secret) {
 Async<model::Outcome> Server::apply_for_caller(model::Command&& command, const Call& call, bool confirmed) {
   if (stopping_) return stopped();
   if (Status status = check_proxy_settings(command, options_.check_override); !status.ok()) return status;
-  if (auto* agentless = std::get_if<model::AgentlessCommand>(&command);
-      agentless != nullptr && checks_ != nullptr && checks_->has_just_resumed()) {
-    auto late = std::make_shared<model::AgentlessChange>(*agentless->change);
-    late->is_late = true;
-    agentless->change = std::move(late);
-  }
   if (is_secondary() && is_local(call.datacenter)) {
     const Result<bool> forwarded = model::is_written_in_primary(command);
     if (!forwarded.ok()) return forwarded.status();

@@ -24,9 +24,6 @@ class ServerChecks {
   virtual void lead(bool leads) = 0;
   /// @}
 
-  /// At any server: whether a request that it reads now may have waited through a pause of this process.
-  virtual bool has_just_resumed() const = 0;
-
   /// \name At the leader, for a valid and authorized request
   /// @{
   virtual Async<model::Outcome> carry_out(model::AgentlessChange change, const Call& call) = 0;

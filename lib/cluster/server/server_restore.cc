@@ -9,10 +9,33 @@
 #include "lib/cluster/raft/snapshot.h"
 #include "lib/cluster/server/feature_use.h"
 #include "lib/cluster/server/server.h"
+#include "lib/cluster/state/agentless.h"
 #include "lib/foundation/base/and_then.h"
 #include "lib/foundation/env/computed_by.h"
 
 namespace discovery::server {
+namespace {
+
+/// Whether external checks depend on the servers follows from their settings, which no restore changes.
+/// `former` is the agentless node before the restore, or null.
+Async<state::LeftOut> keep_external_checks_claim(Server& server, const model::NodePtr& former,
+                                                 state::LeftOut left_out) {
+  const model::NodePtr restored = state::agentless_node(server.store().snapshot());
+  if (!former || state::claims_external_checks(former) == state::claims_external_checks(restored))
+    return Result<state::LeftOut>(std::move(left_out));
+  return Async<state::LeftOut>::pending([&server, former, left_out = std::move(left_out)](auto done) {
+    server.propose(model::TxnCommand{{model::NodeOperation{"set", *former}}}, {})
+        .then([left_out, done = std::move(done)](const Result<model::Outcome>& written) mutable {
+          if (written.ok() && written->result) return done(std::move(left_out));
+          done(Status(Code::kUnknownOutcome,
+                      "the snapshot was restored, but the node _agentless and its metadata may not have been "
+                      "kept; check them. " +
+                          written.status().message()));
+        });
+  });
+}
+
+}  // namespace
 
 Async<state::LeftOut> Server::restore_state(model::IncomingArchive archive, const Call& call) {
   if (!is_local(call.datacenter)) return model::no_path();
@@ -52,7 +75,11 @@ Async<state::LeftOut> Server::restore_archive(const base::Blob& archive) {
         Index from = good.meta.index;
         if (own && (own->empty() || *own != good.meta.cluster_id || from > log_->last_index()))
           from = raft::index_after_lost_history(from, env_.clock().wall());
-        return log_->replace_state(std::move(good.state), from);
+        return base::and_then<state::LeftOut>(
+            log_->replace_state(std::move(good.state), from),
+            [this, former = state::agentless_node(store().snapshot())](state::LeftOut left_out) {
+              return keep_external_checks_claim(*this, former, std::move(left_out));
+            });
       });
 }
 

@@ -132,6 +132,12 @@ bool has_agentless_services(const Snapshot& state) {
   return state.table<ServiceTable>().any(table_key({kAgentlessNode, ""}));
 }
 
+bool claims_external_checks(const model::NodePtr& node) {
+  if (!node) return false;
+  const auto* const choice = node->meta.find("external-checks");
+  return choice == nullptr || *choice != "released";
+}
+
 std::optional<model::CheckSpec> external_probe(const model::HealthCheck& check) {
   constexpr Duration kDefaultInterval = std::chrono::seconds(30);
   if (!check.definition) return std::nullopt;

@@ -32,6 +32,10 @@ std::vector<model::CheckPtr> agentless_checks_of(const auto& state, std::string_
       [&](const ServiceCheckTable::Leaf& leaf) { checks.push_back(leaf.value()); });
   return checks;
 }
+model::NodePtr agentless_node(const auto& state) {
+  const auto* leaf = state.template table<NodeTable>().find(model::kAgentlessNode);
+  return leaf != nullptr ? leaf->value() : nullptr;
+}
 /// The existing instance that a change concerns.
 model::ServicePtr agentless_target(const auto& state, const model::AgentlessChange& change) {
   if (!change.names_check()) return agentless_service(state, change.id);
@@ -42,6 +46,9 @@ model::ServicePtr agentless_target(const auto& state, const model::AgentlessChan
 
 bool is_agentless(const model::HealthCheck& check);
 bool has_agentless_services(const Snapshot& state);
+/// Whether external checks depend on the servers, given the agentless node or null. The node shows that
+/// servers have run them, and the operator can release them in its metadata.
+bool claims_external_checks(const model::NodePtr& node);
 
 /// A check for the servers to run.
 struct DefinedCheck {

@@ -75,6 +75,17 @@ void describe(Archive& archive, R& report) {
   archive.field("Observations", report.observations);
 }
 
+/// Orders the writes to an instance; see agentless::WriteOrder.
+struct WriteTicket {
+  std::uint64_t issuer = 0;
+  Duration issued{};
+};
+template <class Archive, codec::Described<WriteTicket> R>
+void describe(Archive& archive, R& ticket) {
+  archive.field("Issuer", ticket.issuer);
+  archive.duration("Issued", ticket.issued);
+}
+
 struct AgentlessChange {
   enum class Verb : std::uint8_t {
     kRegisterService,    ///< `service` with `checks`
@@ -85,11 +96,18 @@ struct AgentlessChange {
     kStartMaintenance,   ///< of the instance `id`, with `output` as the reason
     kEndMaintenance,
     kReport,  ///< `report`; never logged
+    kTicket,  ///< requests a WriteTicket; never logged
     kUnknown,
   };
-  static constexpr std::array<std::string_view, 8> kVerbNames{
-      "service.register", "service.deregister", "check.register",  "check.deregister",
-      "check.update",     "maintenance.start",  "maintenance.end", "report"};
+  static constexpr std::array<std::string_view, 9> kVerbNames{"service.register",
+                                                              "service.deregister",
+                                                              "check.register",
+                                                              "check.deregister",
+                                                              "check.update",
+                                                              "maintenance.start",
+                                                              "maintenance.end",
+                                                              "report",
+                                                              "ticket"};
 
   Verb verb = Verb::kUnknown;
   std::string id{};
@@ -101,14 +119,14 @@ struct AgentlessChange {
   std::string status{}, output{};
   std::string datacenter{};  ///< set by the leader
   std::optional<CheckReport> report{};
-  /// It may have waited at a paused server, and its caller may have sent a later one elsewhere. Never logged.
-  bool is_late = false;
+  std::optional<WriteTicket> ticket{};  ///< without one, it counts as the latest write; never logged
 
   std::string_view verb_name() const {
     return verb == Verb::kUnknown ? "unknown" : kVerbNames.at(static_cast<std::size_t>(verb));
   }
   bool registers() const { return verb == Verb::kRegisterService || verb == Verb::kRegisterCheck; }
   bool names_check() const { return verb == Verb::kDeregisterCheck || verb == Verb::kUpdateCheck; }
+  bool is_from_server() const { return verb == Verb::kReport || verb == Verb::kTicket; }
   /// An agent's error for an `id` that it does not have.
   Status not_found() const;
 };
@@ -130,7 +148,7 @@ void describe(Archive& archive, R& change) {
   archive.field("Output", change.output, {.omit_empty = true});
   archive.field("Datacenter", change.datacenter, {.omit_empty = true});
   archive.field("Report", change.report, {.omit_empty = true});
-  archive.field("Late", change.is_late, {.omit_empty = true});
+  archive.field("Ticket", change.ticket, {.omit_empty = true});
 }
 
 /// Whether it has the parts that its verb needs. kInvalidArgument.

@@ -179,69 +179,6 @@ TEST_CASE("a write that commits after its timeout overrules no later result", "[
   CHECK(fleet.checks(0).meta.index == index);
 }
 
-TEST_CASE("a server that resumes from a pause does not execute outdated requests", "[node][agentless]") {
-  AgentlessFleet fleet;
-  REQUIRE(fleet.enrol("a", R"("TTL": "10m", "Status": "passing")") == "200 ");
-  const std::size_t paused = GENERATE(false, true) ? fleet.leader : fleet.follower, other = (paused + 1) % 3;
-  std::vector<std::shared_ptr<std::optional<Result<std::string>>>> replies;
-  const auto unread = fleet.machine(paused).make_timer();  // stands for requests in its sockets
-  unread->start(1s, [&] {
-    for (const char* path : {"agent/check/pass/service:a", "agent/service/deregister/a"})
-      replies.push_back(Fleet::begin(fleet.send(paused, "PUT", path)));
-  });
-  fleet.world.pause(fleet.machine(paused), 20s);
-  fleet.world.run_for(10s);
-  REQUIRE(fleet.write(other, "agent/check/fail/service:a") == "200 ");
-  fleet.world.run_for(15s);
-  CHECK(fleet.health(other) == "c");
-  REQUIRE(replies.size() == 2);
-  for (const auto& reply : replies) CHECK_THAT(*reply->value(), mentions("was paused"));
-  CHECK(fleet.write(paused, "agent/check/pass/service:a") == "200 ");
-}
-
-TEST_CASE("a heartbeat that has waited at a paused server keeps its instance passing", "[node][agentless]") {
-  AgentlessFleet fleet;
-  REQUIRE(fleet.enrol("a", kPassingTtl) == "200 ");
-  const std::string unchanged = fleet.read(fleet.leader, "health/checks/web");
-  const std::string verb = GENERATE("pass", "warn");
-  Fleet::Waiting<std::string> reply;
-  const auto unread = fleet.machine(fleet.follower).make_timer();
-  unread->start(1s, [&] {
-    reply = Fleet::begin(fleet.send(fleet.follower, "PUT", "agent/check/" + verb + "/service:a"));
-  });
-  fleet.world.pause(fleet.machine(fleet.follower), 12s);
-  fleet.world.run_for(15s);
-  fleet.crash(fleet.follower);  // the renewed TTL has its grace again
-  fleet.world.run_for(9s);
-  CHECK_THAT(*reply->value(), mentions(verb == "pass" ? "200" : "was paused"));
-  CHECK(fleet.read(fleet.leader, "health/checks/web") == unchanged);
-}
-
-TEST_CASE("a refused heartbeat neither renews a TTL nor lets a removal pass", "[node][agentless]") {
-  AgentlessFleet fleet;
-  REQUIRE(fleet.enrol("recovered", R"("TTL": "9s", "DeregisterCriticalServiceAfter": "1m")") == "200 ");
-  fleet.world.run_for(45s);
-  REQUIRE(fleet.enrol("failing", kPassingTtl) == "200 ");
-  const auto unread = fleet.machine(fleet.follower).make_timer();
-  unread->start(1s, [&] {
-    for (const char* path : {"agent/check/fail/service:failing", "agent/check/pass/service:recovered"})
-      Fleet::begin(fleet.send(fleet.follower, "PUT", path));
-  });
-  fleet.world.pause(fleet.machine(fleet.follower), 12s);
-  fleet.world.run_for(20s);
-  CHECK(fleet.health(fleet.leader) == "cc");
-  CHECK(fleet.becomes("c", 1min));
-}
-
-TEST_CASE("a follower does not repeat what a resumed leader has refused", "[node][agentless]") {
-  AgentlessFleet fleet([](agent::Config& config) { config.raft_multiplier = 10; });
-  REQUIRE(fleet.enrol("a", kPassingTtl) == "200 ");
-  fleet.world.pause(fleet.machine(fleet.leader), 3300ms);
-  CHECK_THAT(fleet.write(fleet.follower, "agent/service/deregister/a"), mentions("was paused"));
-  fleet.world.run_for(3s);
-  CHECK(fleet.health() == "p");
-}
-
 TEST_CASE("a catalog write earns no quota from an agentless check", "[node][agentless]") {
   AgentlessFleet fleet([](agent::Config& config) { config.agentless.max_probes_per_second = 1; }, 1);
   const std::string probe = R"("TCP": "10.1.0.1:80", "Interval": )";
@@ -448,6 +385,8 @@ TEST_CASE("servers that keep crashing do not keep failed instances passing", "[n
   fleet.target.status = 500;
   if (hangs) fleet.world.pause(fleet.target.machine, 10min);
   crash_for_a_minute();
+  // Two servers must each outlive a probe's timeout, which one that is elected at every other crash does not.
+  if (hangs && only_leaders && servers == 3) crash_for_a_minute();
   CHECK(fleet.health() == std::string(AgentlessFleet::kMany, 'c'));
 }
 

@@ -53,9 +53,9 @@ struct AgentlessFleet : Fleet {
     follower = (leader + 1) % size();
   }
 
-  /// The status, a space and the body.
+  /// The status, a space and the body. After a stop request on `connection`, it never completes.
   Async<std::string> send(std::size_t at, const std::string& method, const std::string& path,
-                          const std::string& body = {}) {
+                          const std::string& body = {}, const std::stop_token& connection = {}) {
     return Async<std::string>::pending([=, this](Async<std::string>::Callback done) {
       const std::string url = "/v1/" + path;
       const http1::Header header{"X-Consul-Token", token};
@@ -64,7 +64,7 @@ struct AgentlessFleet : Fleet {
                              .headers = {&header, 1},
                              .body = body,
                              .content_length = body.size()};
-      request_locally(machine(at), agent(at).http_api(), request, 1U << 20, {},
+      request_locally(machine(at), agent(at).http_api(), request, 1U << 20, connection,
                       [done = std::move(done)](const http1::Response& response) mutable {
                         done(std::to_string(response.status) + " " + std::string(response.body.view()));
                       });

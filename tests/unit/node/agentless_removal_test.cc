@@ -131,19 +131,6 @@ TEST_CASE("a new leader also waits for a heartbeat that a follower has lost", "[
   CHECK(fleet.write(leader, "agent/check/pass/service:a") == "200 ");
 }
 
-TEST_CASE("a refused recovery restarts the time of an overdue removal", "[node][agentless]") {
-  AgentlessFleet fleet;
-  REQUIRE(fleet.enrol("a", R"("TTL": "4m", "DeregisterCriticalServiceAfter": "1m")") == "200 ");
-  const auto unread = fleet.machine(fleet.follower).make_timer();
-  unread->start(55s, [&] { Fleet::begin(fleet.send(fleet.follower, "PUT", "agent/check/pass/service:a")); });
-  fleet.world.run_for(50s);
-  fleet.world.pause(fleet.machine(fleet.follower), 15s);
-  fleet.world.run_for(20s);
-  REQUIRE(fleet.write(fleet.leader, "agent/check/fail/service:a") == "200 ");
-  CHECK_FALSE(fleet.becomes("", 230s));
-  CHECK(fleet.becomes("", 10s));
-}
-
 TEST_CASE("no removal waits in a log that cannot commit", "[node][agentless]") {
   AgentlessFleet fleet;
   const auto set_followers_disks = [&](const env::FileFaults& faults) {

@@ -186,6 +186,32 @@ TEST_CASE("external checks fail while the servers that ran them are down", "[nod
   }
 }
 
+TEST_CASE("a restore does not change whether external checks need the servers", "[node][agentless]") {
+  AgentlessFleet fleet([](agent::Config& config) { config.agentless.enabled = false; });
+  const auto save = [&] { return fleet.wait_for(fleet.agent(0).control().save_state({}, false))->archive; };
+  const auto set_mark = [&](const std::string& meta) {
+    REQUIRE_THAT(
+        fleet.write(0, "txn",
+                    R"([{"Node": {"Verb": "set", "Node": {"Node": "_agentless", "Meta": {)" + meta + "}}}}]"),
+        StartsWith("200"));
+  };
+  const std::string released = R"("external-checks": "released")";
+  REQUIRE(fleet.write(0, "catalog/register",
+                      R"({"Node": "db", "Address": "10.1.0.1", "NodeMeta": {"external-node": "true"}, )"
+                      R"("Service": {"Service": "web"}, "Check": {"Name": "c", "ServiceID": "web", )"
+                      R"("Status": "passing", "Definition": {)" +
+                          kHttpProbe + "}}}") == "200 true");
+  const std::string saved = GENERATE("before the feature", "claimed", "released");
+  const bool is_released = GENERATE(false, true);
+  CAPTURE(saved, is_released);
+  if (saved != "before the feature") set_mark(saved == "released" ? released : "");
+  const std::string archive = save();
+  set_mark(is_released ? released : "");
+
+  REQUIRE(fleet.wait_for(fleet.agent(0).control().restore_state({archive}, {})).ok());
+  CHECK(fleet.becomes("c", 90s) == !is_released);
+}
+
 TEST_CASE("two followers confirm a failure that the leader may not probe", "[node][agentless]") {
   AgentlessFleet fleet;
   fleet.enrol_many(R"("HTTP": "http://app/", "Interval": "5s", "DeregisterCriticalServiceAfter": "1m")");

@@ -42,9 +42,10 @@ bool refuse_check(Reply& reply, const CheckBody& body, const char* bad_status) {
 constexpr const char* kBadServiceStatus = "Status for checks must 'passing', 'warning', 'critical'";
 
 void report(Request& request, Reply reply, std::string_view status) {
+  const Call call = waiting_caller(request, reply);
   finish(std::move(reply),
          request.context.agent.update_check(std::string(request.tail), std::string(status),
-                                            std::string(request.params.get("note")), caller(request)),
+                                            std::string(request.params.get("note")), call),
          kBadRequest);
 }
 
@@ -159,15 +160,15 @@ void agent_service_register(Request& request, Reply reply) {
   spec.replace_existing_checks =
       request.params.has("replace-existing-checks") && (replace.empty() || replace == "true");
   request.note_target(spec.service.id.empty() ? spec.service.name : spec.service.id);
-  finish(std::move(reply), request.context.agent.register_service(std::move(spec), caller(request)),
-         kBadRequest);
+  const Call call = waiting_caller(request, reply);
+  finish(std::move(reply), request.context.agent.register_service(std::move(spec), call), kBadRequest);
 }
 
 /// PUT /v1/agent/service/deregister/:id: removes one with its checks.
 void agent_service_deregister(Request& request, Reply reply) {
   if (refuse_namespace(request, reply)) return;
-  finish(std::move(reply),
-         request.context.agent.deregister_service(std::string(request.tail), caller(request)));
+  const Call call = waiting_caller(request, reply);
+  finish(std::move(reply), request.context.agent.deregister_service(std::string(request.tail), call));
 }
 
 /// PUT /v1/agent/check/register: adds a check.
@@ -181,15 +182,15 @@ void agent_check_register(Request& request, Reply reply) {
   if (refuse_check(reply, body, kBadStatus)) return;
   model::CheckSpec spec = to_spec(std::move(body));
   request.note_target(spec.id.empty() ? spec.name : spec.id);
-  finish(std::move(reply), request.context.agent.register_check(std::move(spec), caller(request)),
-         kBadRequest);
+  const Call call = waiting_caller(request, reply);
+  finish(std::move(reply), request.context.agent.register_check(std::move(spec), call), kBadRequest);
 }
 
 /// PUT /v1/agent/check/deregister/:id: removes one.
 void agent_check_deregister(Request& request, Reply reply) {
   if (refuse_namespace(request, reply)) return;
-  finish(std::move(reply),
-         request.context.agent.deregister_check(std::string(request.tail), caller(request)));
+  const Call call = waiting_caller(request, reply);
+  finish(std::move(reply), request.context.agent.deregister_check(std::string(request.tail), call));
 }
 
 /// PUT /v1/agent/check/pass/:id: reports a TTL check as passing.
@@ -206,9 +207,10 @@ void agent_check_update(Request& request, Reply reply) {
   if (!model::is_check_status(body.status)) {
     return std::move(reply).text(400, "Invalid check status: '" + body.status + "'");
   }
+  const Call call = waiting_caller(request, reply);
   finish(std::move(reply),
          request.context.agent.update_check(std::string(request.tail), std::move(body.status),
-                                            std::move(body.output), caller(request)),
+                                            std::move(body.output), call),
          kBadRequest);
 }
 

@@ -30,6 +30,14 @@ inline void finish(Reply reply, Async<Unit> done, const FailureStatus& statuses 
 /// Who asks; the agent is this one whatever `?dc` says.
 inline Call caller(const Request& request) { return {.token = request.token()}; }
 
+/// The same for a write to a service or a check. One that goes to the cluster is dropped if the client
+/// leaves.
+inline Call waiting_caller(const Request& request, Reply& reply) {
+  Call call = caller(request);
+  if (request.context.options.agentless) call.stop = stop_on_disconnect(reply);
+  return call;
+}
+
 /// Refuses namespaces with 400; returns whether there was one.
 inline bool refuse_namespace(const Request& request, Reply& reply) {
   const Status status = check_namespace(request);

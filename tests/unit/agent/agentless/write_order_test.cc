@@ -1,0 +1,68 @@
+#include "lib/agent/agentless/write_order.h"
+
+#include <random>
+#include <vector>
+
+#include <catch2/catch.hpp>
+
+namespace discovery::agentless {
+namespace {
+
+using namespace std::chrono_literals;
+using OrderedVerb = model::AgentlessChange::Verb;
+
+TEST_CASE("a ticket is valid only at its issuer, and only for its lifetime", "[agentless]") {
+  const model::AgentlessChange change{OrderedVerb::kDeregisterService, "a"};
+  WriteOrder order(1, 5s), successor(2, 5s);
+  const model::WriteTicket ticket = order.issue(6s);
+  CHECK(successor.issue(6s).issued == ticket.issued);
+  CHECK_FALSE(successor.admit(ticket, change, "a", 6s));
+  CHECK_FALSE(order.admit({1, ticket.issued + 1ns}, change, "a", 7s));
+  CHECK(order.admit(ticket, change, "a", 6s + WriteOrder::kTicketLifetime));
+  CHECK_FALSE(order.admit(ticket, change, "a", 6s + WriteOrder::kTicketLifetime + 1ns));
+}
+
+TEST_CASE("a write is refused exactly if it has expired or a later one conflicts", "[agentless]") {
+  struct Write {
+    model::WriteTicket ticket;
+    Duration issued_at;
+    std::string instance;
+    model::AgentlessChange change;
+  };
+  std::mt19937 random(GENERATE(range(1U, 21U)));
+  WriteOrder order(1, 0s);
+  std::vector<Write> waiting, admitted;
+  Duration now = 1s;
+  for (int step = 0; step < 500; ++step, now += std::chrono::milliseconds(random() % 3 * 100)) {
+    const auto pick = [&](const char* one, const char* other) { return random() % 2 == 0 ? one : other; };
+    waiting.push_back({order.issue(now),
+                       now,
+                       pick("a", "b"),
+                       {.verb = random() % 4 == 0 ? OrderedVerb::kRegisterService : OrderedVerb::kUpdateCheck,
+                        .id = pick("c", "d"),
+                        .status = pick("passing", "critical")}});
+    if (waiting.size() < 8) continue;
+    std::swap(waiting[random() % waiting.size()], waiting.back());
+    const Write write = waiting.back();
+    waiting.pop_back();
+
+    const bool is_heartbeat = write.change.verb == OrderedVerb::kUpdateCheck;
+    bool is_overtaken = false;
+    const Write* last_heartbeat = &write;
+    for (const Write& other : admitted) {
+      if (other.instance != write.instance || other.ticket.issued < write.ticket.issued) continue;
+      if (!is_heartbeat || other.change.verb != OrderedVerb::kUpdateCheck) {
+        is_overtaken = true;
+      } else if (other.change.id == write.change.id && other.ticket.issued > last_heartbeat->ticket.issued) {
+        last_heartbeat = &other;
+      }
+    }
+    const bool is_valid = now - write.issued_at <= WriteOrder::kTicketLifetime && !is_overtaken &&
+                          last_heartbeat->change.status == write.change.status;
+    REQUIRE(order.admit(write.ticket, write.change, write.instance, now) == is_valid);
+    if (is_valid) admitted.push_back(write);
+  }
+}
+
+}  // namespace
+}  // namespace discovery::agentless

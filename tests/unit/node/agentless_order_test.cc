@@ -1,0 +1,116 @@
+// Writes that wait at a slow server while their callers stay, give up or write again.
+
+#include <list>
+#include <random>
+#include <stop_token>
+
+#include <catch2/catch.hpp>
+
+#include "tests/unit/node/agentless_fleet.h"
+
+namespace discovery::node {
+namespace {
+
+struct OrderFleet : AgentlessFleet {
+  using AgentlessFleet::AgentlessFleet;
+
+  /// Stands for a request in the socket of a paused server, whose caller may have disconnected.
+  Waiting<std::string>& queue(std::size_t at, const std::string& path, bool is_abandoned) {
+    Waiting<std::string>& reply = replies.emplace_back();
+    timers.push_back(machine(at).make_timer());
+    timers.back()->start(1ms, [this, &reply, at, path, is_abandoned] {
+      std::stop_source connection;
+      reply = begin(send(at, "PUT", path, {}, connection.get_token()));
+      if (is_abandoned) machine(at).post([connection]() mutable { connection.request_stop(); });
+    });
+    return reply;
+  }
+
+  std::list<Waiting<std::string>> replies;
+  std::vector<std::unique_ptr<env::Timer>> timers;
+};
+
+const std::string kLongTtl = R"("TTL": "10m", "Status": "passing")";
+
+TEST_CASE("a server that resumes from a pause drops the writes of callers that have left",
+          "[node][agentless]") {
+  OrderFleet fleet;
+  REQUIRE(fleet.enrol("a", kLongTtl) == "200 ");
+  const std::size_t paused = GENERATE(false, true) ? fleet.leader : fleet.follower, other = (paused + 1) % 3;
+  const Duration pause = GENERATE(as<Duration>(), 300ms, 2600ms, 20s);
+  for (const char* path : {"agent/check/pass/service:a", "agent/service/deregister/a"})
+    fleet.queue(paused, path, true);
+  fleet.world.pause(fleet.machine(paused), pause);
+  fleet.world.run_for(pause / 2);
+  REQUIRE(fleet.write(other, "agent/check/fail/service:a") == "200 ");
+  fleet.world.run_for(pause + 5s);
+  CHECK(fleet.health(other) == "c");
+}
+
+TEST_CASE("a write whose caller has waited through a pause succeeds", "[node][agentless]") {
+  OrderFleet fleet([](agent::Config& config) { config.raft_multiplier = 10; });
+  REQUIRE(fleet.enrol("a", kLongTtl) == "200 ");
+  const std::size_t paused = GENERATE(false, true) ? fleet.leader : fleet.follower;
+  const auto& reply = fleet.queue(fleet.follower, "agent/check/warn/service:a", false);
+  fleet.world.pause(fleet.machine(paused), GENERATE(as<Duration>(), 3300ms, 20s));
+  REQUIRE(fleet.eventually([&] { return reply && reply->has_value(); }, 25s));
+  CHECK(***reply == "200 ");
+  CHECK(fleet.health() == "w");
+}
+
+TEST_CASE("the queued heartbeat of a dead instance does not renew its TTL", "[node][agentless]") {
+  OrderFleet fleet;
+  REQUIRE(fleet.enrol("a", R"("TTL": "20s", "Status": "passing")") == "200 ");
+  fleet.queue(fleet.follower, "agent/check/pass/service:a", true);
+  fleet.world.pause(fleet.machine(fleet.follower), 18s);
+  fleet.world.run_for(31s);  // the TTL, and its grace for a missing server
+  CHECK(fleet.health() == "c");
+}
+
+TEST_CASE("no abandoned write overtakes the next one, wherever it is delayed", "[node][agentless]") {
+  OrderFleet fleet([](agent::Config& config) { config.raft_multiplier = 10; });
+  std::mt19937 random(GENERATE(1U, 2U, 3U));
+  for (int round = 0; round < 60; ++round) {
+    REQUIRE(fleet.enrol("a", kLongTtl) == "200 ");
+    const std::size_t first = random() % 3, second = (first + 1 + random() % 2) % 3;
+    const bool deregisters = random() % 2 == 0;
+    std::stop_source connection;
+    Fleet::begin(fleet.send(first, "PUT",
+                            deregisters ? "agent/service/deregister/a" : "agent/check/fail/service:a", {},
+                            connection.get_token()));
+    // Each step of the write is hit in some round.
+    fleet.world.run_for(std::chrono::microseconds(random() % 6000));
+    const Duration delay = std::chrono::milliseconds(10 << (random() % 10));
+    if (first != fleet.leader && random() % 2 == 0) {
+      fleet.part(first, fleet.leader);
+    } else {
+      fleet.world.pause(fleet.machine(first), delay);
+    }
+    connection.request_stop();
+    const std::size_t follower = std::exchange(fleet.follower, second);
+    REQUIRE((deregisters ? fleet.enrol("a", kLongTtl) : fleet.write(second, "agent/check/pass/service:a")) ==
+            "200 ");
+    fleet.follower = follower;
+    fleet.world.run_for(delay);
+    if (first != fleet.leader) fleet.join(first, fleet.leader);
+    fleet.world.run_for(8s);
+    CAPTURE(round);
+    REQUIRE(fleet.health() == "p");
+    fleet.leader = fleet.await_leader();
+  }
+}
+
+TEST_CASE("concurrent writes to one instance all succeed", "[node][agentless]") {
+  OrderFleet fleet;
+  REQUIRE(fleet.enrol("a", kLongTtl) == "200 ");
+  for (std::size_t number = 0; number < 90; ++number, fleet.world.run_for(300us)) {
+    const std::string verb = number % 2 == 0 ? "pass" : "warn";
+    fleet.replies.push_back(
+        Fleet::begin(fleet.send(number % 3, "PUT", "agent/check/" + verb + "/service:a")));
+  }
+  fleet.world.run_for(1s);
+  for (const auto& reply : fleet.replies) CHECK(*reply->value() == "200 ");
+}
+
+}  // namespace
+}  // namespace discovery::node
