@@ -124,6 +124,8 @@ Async<model::Outcome> Coordinator::carry_out(AgentlessChange change, const Call&
   if (!order_.admit(ticket, change, instance, now())) return model::Outcome{.id = kTicketRefused};
   if (change.verb == AgentlessChange::Verb::kUpdateCheck) return heartbeat(std::move(change), call);
   if (change.registers()) return register_checks(std::move(change), call);
+  if (change.verb == AgentlessChange::Verb::kDeregisterService || change.names_check())
+    return deregister(std::move(change), call);
   return append(std::move(change), call, [](bool) {});
 }
 
@@ -170,6 +172,21 @@ Async<model::Outcome> Coordinator::register_checks(AgentlessChange change, const
                   held.reset();
                   for (const WriteLedger::Write& entry : entries) end_write(entry, committed);
                 });
+}
+
+/// Until it is settled, heartbeats follow it through the log, so that none succeeds for a check that it
+/// removes.
+Async<model::Outcome> Coordinator::deregister(AgentlessChange change, const Call& call) {
+  std::vector<WriteLedger::Write> entries;
+  if (change.names_check()) {
+    entries.push_back(writes_.begin(key_of(change.id)));
+  } else {
+    for (const model::CheckPtr& check : state::agentless_checks_of(server_.store().snapshot(), change.id))
+      entries.push_back(writes_.begin(key_of(check->check_id)));
+  }
+  return append(std::move(change), call, [this, entries = std::move(entries)](bool committed) {
+    for (const WriteLedger::Write& entry : entries) end_write(entry, committed);
+  });
 }
 
 Async<model::Outcome> Coordinator::heartbeat(AgentlessChange change, const Call& call) {

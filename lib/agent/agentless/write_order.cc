@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "lib/foundation/base/strings.h"
+
 namespace discovery::agentless {
 
 model::WriteTicket WriteOrder::issue(Duration now) {
@@ -20,10 +22,10 @@ bool WriteOrder::admit(const model::WriteTicket& ticket, const model::AgentlessC
     std::erase_if(latest_, [&](const auto& each) { return each.second.any < oldest; });
   }
 
-  Marks& marks = latest_[std::string(instance)];
+  Marks& marks = latest_[base::to_lower(instance)];
   if (change.verb == model::AgentlessChange::Verb::kUpdateCheck) {
     if (ticket.issued < marks.definition) return false;
-    Mark& mark = marks.heartbeats[change.id];
+    Mark& mark = marks.heartbeats[base::to_lower(change.id)];
     if (ticket.issued < mark.issued) return change.status == mark.status;
     mark = {ticket.issued, change.status};
   } else {

@@ -21,7 +21,8 @@ namespace {
 Async<state::LeftOut> keep_external_checks_claim(Server& server, const model::NodePtr& former,
                                                  state::LeftOut left_out) {
   const model::NodePtr restored = state::agentless_node(server.store().snapshot());
-  if (!former || state::claims_external_checks(former) == state::claims_external_checks(restored))
+  if (!former ||
+      (restored && state::claims_external_checks(former) == state::claims_external_checks(restored)))
     return Result<state::LeftOut>(std::move(left_out));
   return Async<state::LeftOut>::pending([&server, former, left_out = std::move(left_out)](auto done) {
     server.propose(model::TxnCommand{{model::NodeOperation{"set", *former}}}, {})

@@ -6,6 +6,7 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/model/catalog/agentless.h"
 #include "tests/unit/node/agentless_fleet.h"
 
 namespace discovery::node {
@@ -98,6 +99,27 @@ TEST_CASE("no abandoned write overtakes the next one, wherever it is delayed", "
     REQUIRE(fleet.health() == "p");
     fleet.leader = fleet.await_leader();
   }
+}
+
+TEST_CASE("no heartbeat succeeds while the deregistration of its check waits in the log",
+          "[node][agentless]") {
+  OrderFleet fleet([](agent::Config& config) { config.raft_multiplier = 10; });
+  REQUIRE(fleet.enrol("a", kLongTtl) == "200 ");
+  REQUIRE(fleet.write(fleet.leader, "agent/check/pass/service:a") == "200 ");
+  for (const std::size_t step : {1U, 2U}) fleet.world.pause(fleet.machine((fleet.leader + step) % 3), 400ms);
+  fleet.queue(fleet.leader, GENERATE("agent/service/deregister/a", "agent/check/deregister/service:a"),
+              false);
+  fleet.world.run_for(50ms);
+  CHECK_THAT(fleet.write(fleet.leader, "agent/check/pass/service:a"), StartsWith("404"));
+}
+
+TEST_CASE("a ticket needs no token, because a follower may have an outdated one", "[node][agentless]") {
+  OrderFleet fleet([](agent::Config& config) { config.acl = {.enabled = true, .default_policy = "deny"}; });
+  const model::AgentlessCommand request{std::make_shared<const model::AgentlessChange>(
+      model::AgentlessChange{model::AgentlessChange::Verb::kTicket})};
+  const std::string token = GENERATE("", "outdated");
+  CHECK(fleet.wait_for(fleet.backend(fleet.follower).apply(request, {.token = token})).status().message() ==
+        "");
 }
 
 TEST_CASE("concurrent writes to one instance all succeed", "[node][agentless]") {

@@ -212,6 +212,20 @@ TEST_CASE("a restore does not change whether external checks need the servers", 
   CHECK(fleet.becomes("c", 90s) == !is_released);
 }
 
+TEST_CASE("a restore keeps the release of external checks while servers have the setting",
+          "[node][agentless]") {
+  AgentlessFleet fleet([](agent::Config& config) { config.agentless.enabled = false; });
+  const std::string archive = fleet.wait_for(fleet.agent(0).control().save_state({}, false))->archive;
+  fleet.restart_with_setting(fleet.follower, true);
+  REQUIRE_THAT(fleet.write(0, "txn",
+                           R"([{"Node": {"Verb": "set", "Node": {"Node": "_agentless", )"
+                           R"("Meta": {"external-checks": "released"}}}}])"),
+               StartsWith("200"));
+  REQUIRE(fleet.wait_for(fleet.agent(0).control().restore_state({archive}, {})).ok());
+  fleet.world.run_for(5s);
+  CHECK_THAT(fleet.read(0, "catalog/node/_agentless"), mentions("released"));
+}
+
 TEST_CASE("two followers confirm a failure that the leader may not probe", "[node][agentless]") {
   AgentlessFleet fleet;
   fleet.enrol_many(R"("HTTP": "http://app/", "Interval": "5s", "DeregisterCriticalServiceAfter": "1m")");

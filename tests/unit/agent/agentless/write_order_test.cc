@@ -22,6 +22,14 @@ TEST_CASE("a ticket is valid only at its issuer, and only for its lifetime", "[a
   CHECK_FALSE(order.admit(ticket, change, "a", 6s + WriteOrder::kTicketLifetime + 1ns));
 }
 
+TEST_CASE("IDs that differ only in case share one order", "[agentless]") {
+  WriteOrder order(1, 0s);
+  const model::WriteTicket earlier = order.issue(1s), later = order.issue(1s);
+  CHECK(order.admit(later, {.verb = OrderedVerb::kUpdateCheck, .id = "Ttl", .status = "passing"}, "Web", 1s));
+  CHECK_FALSE(order.admit(earlier, {.verb = OrderedVerb::kUpdateCheck, .id = "ttl", .status = "critical"},
+                          "web", 1s));
+}
+
 TEST_CASE("a write is refused exactly if it has expired or a later one conflicts", "[agentless]") {
   struct Write {
     model::WriteTicket ticket;
