@@ -120,12 +120,11 @@ Async<model::Outcome> Coordinator::carry_out(AgentlessChange change, const Call&
     change.service_name = service->name.str();
     instance = service->id.view();
   }
-  const model::WriteTicket ticket = change.ticket ? *std::exchange(change.ticket, {}) : order_.issue(now());
-  if (!order_.admit(ticket, change, instance, now())) return model::Outcome{.id = kTicketRefused};
+  if (!change.ticket) change.ticket = order_.issue(now());
+  if (!order_.allows(change, instance, now())) return model::Outcome{.id = kTicketRefused};
   if (change.verb == AgentlessChange::Verb::kUpdateCheck) return heartbeat(std::move(change), call);
   if (change.registers()) return register_checks(std::move(change), call);
-  if (change.verb == AgentlessChange::Verb::kDeregisterService || change.names_check())
-    return deregister(std::move(change), call);
+  order_.note(change, instance, now());
   return append(std::move(change), call, [](bool) {});
 }
 
@@ -158,6 +157,7 @@ Async<model::Outcome> Coordinator::register_checks(AgentlessChange change, const
   if (holder && change.service) {
     if (Status status = state::check_id_holder(*holder, *change.service); !status.ok()) return status;
   }
+  order_.note(change, change.id, now());
   std::vector<WriteLedger::Write> entries;
   for (const model::CheckPtr& check : existing) {
     const std::string key = key_of(check->check_id);
@@ -174,26 +174,12 @@ Async<model::Outcome> Coordinator::register_checks(AgentlessChange change, const
                 });
 }
 
-/// Until it is settled, heartbeats follow it through the log, so that none succeeds for a check that it
-/// removes.
-Async<model::Outcome> Coordinator::deregister(AgentlessChange change, const Call& call) {
-  std::vector<WriteLedger::Write> entries;
-  if (change.names_check()) {
-    entries.push_back(writes_.begin(key_of(change.id)));
-  } else {
-    for (const model::CheckPtr& check : state::agentless_checks_of(server_.store().snapshot(), change.id))
-      entries.push_back(writes_.begin(key_of(check->check_id)));
-  }
-  return append(std::move(change), call, [this, entries = std::move(entries)](bool committed) {
-    for (const WriteLedger::Write& entry : entries) end_write(entry, committed);
-  });
-}
-
 Async<model::Outcome> Coordinator::heartbeat(AgentlessChange change, const Call& call) {
   const std::string key = key_of(change.id);
   index_.refresh(key);
   const std::optional<Check> check = index_.find(key);
   if (!check || check->spec.ttl <= Duration::zero()) return model::check_has_no_ttl(change.id);
+  order_.note(change, check->record->service_id, now());
   change.output =
       policy_.discard_output ? "" : health::cut_output(change.output, policy_.output_limit(check->spec));
   expiry_.set(key, base::deadline_after(now(), check->spec.ttl));
@@ -216,6 +202,7 @@ Async<model::Outcome> Coordinator::append(AgentlessChange change, const Call& ca
     Async<model::Outcome>::Callback done;
   };
   const auto handover = std::make_shared<Handover>();
+  change.ticket.reset();
   server_.propose(model::AgentlessCommand{std::make_shared<const AgentlessChange>(std::move(change))}, call)
       .then([handover, ended = lifetime_.guard(std::move(ended))](Result<model::Outcome> outcome) mutable {
         ended(outcome.ok());

@@ -67,7 +67,6 @@ class Coordinator {
   };
 
   Async<model::Outcome> register_checks(model::AgentlessChange change, const Call& call);
-  Async<model::Outcome> deregister(model::AgentlessChange change, const Call& call);
   Async<model::Outcome> heartbeat(model::AgentlessChange change, const Call& call);
   Async<model::Outcome> append(model::AgentlessChange change, const Call& call,
                                UniqueFunction<void(bool committed)> ended);

@@ -11,29 +11,34 @@ model::WriteTicket WriteOrder::issue(Duration now) {
   return {issuer_, last_issued_};
 }
 
-bool WriteOrder::admit(const model::WriteTicket& ticket, const model::AgentlessChange& change,
-                       std::string_view instance, Duration now) {
-  const Duration oldest = now - began_ - kTicketLifetime;
-  if (ticket.issuer != issuer_ || ticket.issued < oldest || ticket.issued > last_issued_) return false;
-  if (pruned_at_ < oldest) {
+bool WriteOrder::allows(const model::AgentlessChange& change, std::string_view instance, Duration now) const {
+  const auto [issuer, issued] = change.ticket.value_or(model::WriteTicket());
+  if (issuer != issuer_ || issued < now - began_ - kTicketLifetime || issued > last_issued_) return false;
+  const auto marks = latest_.find(base::to_lower(instance));
+  if (marks == latest_.end()) return true;
+  if (issued < marks->second.definition) return false;
+  if (change.verb != model::AgentlessChange::Verb::kUpdateCheck) return true;
+  const auto mark = marks->second.heartbeats.find(base::to_lower(change.id));
+  return mark == marks->second.heartbeats.end() || issued >= mark->second.issued ||
+         change.status == mark->second.status;
+}
+
+void WriteOrder::note(const model::AgentlessChange& change, std::string_view instance, Duration now) {
+  if (const Duration oldest = now - began_ - kTicketLifetime; pruned_at_ < oldest) {
     pruned_at_ = now - began_;
     for (auto& [id, marks] : latest_)
       std::erase_if(marks.heartbeats, [&](const auto& each) { return each.second.issued < oldest; });
-    std::erase_if(latest_, [&](const auto& each) { return each.second.any < oldest; });
+    std::erase_if(latest_, [&](const auto& each) {
+      return each.second.definition < oldest && each.second.heartbeats.empty();
+    });
   }
-
+  const Duration issued = change.ticket.value_or(model::WriteTicket()).issued;
   Marks& marks = latest_[base::to_lower(instance)];
-  if (change.verb == model::AgentlessChange::Verb::kUpdateCheck) {
-    if (ticket.issued < marks.definition) return false;
-    Mark& mark = marks.heartbeats[base::to_lower(change.id)];
-    if (ticket.issued < mark.issued) return change.status == mark.status;
-    mark = {ticket.issued, change.status};
-  } else {
-    if (ticket.issued < marks.any) return false;
-    marks.definition = ticket.issued;
+  if (change.verb != model::AgentlessChange::Verb::kUpdateCheck) {
+    marks.definition = issued;
+  } else if (Mark& mark = marks.heartbeats[base::to_lower(change.id)]; issued >= mark.issued) {
+    mark = {issued, change.status};
   }
-  marks.any = std::max(marks.any, ticket.issued);
-  return true;
 }
 
 }  // namespace discovery::agentless

@@ -29,10 +29,11 @@ class WriteOrder {
 
   /// Later than all before it.
   model::WriteTicket issue(Duration now);
-  /// Whether the change may take effect on `instance` now. If so, it bars those with earlier tickets. Of two
-  /// heartbeats, only those that give one check different statuses bar each other.
-  bool admit(const model::WriteTicket& ticket, const model::AgentlessChange& change,
-             std::string_view instance, Duration now);
+  /// Whether the change may take effect on `instance` now. A heartbeat bars only those that give its check
+  /// another status, and any other change bars all.
+  bool allows(const model::AgentlessChange& change, std::string_view instance, Duration now) const;
+  /// For a change that it allows and the leader has accepted. A refused one must not hold up others.
+  void note(const model::AgentlessChange& change, std::string_view instance, Duration now);
 
  private:
   struct Mark {
@@ -40,7 +41,6 @@ class WriteOrder {
     std::string status{};
   };
   struct Marks {
-    Duration any{};                            ///< of all writes
     Duration definition{};                     ///< of all but heartbeats
     std::map<std::string, Mark> heartbeats{};  ///< by check
   };

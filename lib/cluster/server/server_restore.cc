@@ -2,6 +2,7 @@
 
 #include <memory>
 #include <new>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -16,24 +17,22 @@
 namespace discovery::server {
 namespace {
 
-/// Whether external checks depend on the servers follows from their settings, which no restore changes.
-/// `former` is the agentless node before the restore, or null.
-Async<state::LeftOut> keep_external_checks_claim(Server& server, const model::NodePtr& former,
-                                                 state::LeftOut left_out) {
-  const model::NodePtr restored = state::agentless_node(server.store().snapshot());
-  if (!former ||
-      (restored && state::claims_external_checks(former) == state::claims_external_checks(restored)))
-    return Result<state::LeftOut>(std::move(left_out));
-  return Async<state::LeftOut>::pending([&server, former, left_out = std::move(left_out)](auto done) {
-    server.propose(model::TxnCommand{{model::NodeOperation{"set", *former}}}, {})
-        .then([left_out, done = std::move(done)](const Result<model::Outcome>& written) mutable {
-          if (written.ok() && written->result) return done(std::move(left_out));
-          done(Status(Code::kUnknownOutcome,
-                      "the snapshot was restored, but the node _agentless and its metadata may not have been "
-                      "kept; check them. " +
-                          written.status().message()));
-        });
-  });
+/// Whether external checks depend on the servers follows from their settings, which no restore changes. So
+/// this returns the agentless node to put into the `restored` state, if any. `former` is the current one.
+std::optional<model::Node> node_to_keep(const model::NodePtr& former, const state::Snapshot& restored) {
+  const model::NodePtr saved = state::agentless_node(restored);
+  if (!former || (saved && state::claims_external_checks(former) == state::claims_external_checks(saved)))
+    return std::nullopt;
+  model::Node node;
+  if (saved) {
+    node = *saved;
+  } else {
+    node.name = former->name;
+    node.datacenter = former->datacenter;
+    node.index = {restored.last_index(), restored.last_index()};
+  }
+  node.meta = former->meta;
+  return node;
 }
 
 }  // namespace
@@ -48,13 +47,16 @@ Async<state::LeftOut> Server::restore_state(model::IncomingArchive archive, cons
 /// A state that cannot be read must not come into the log: it is tried beside the running one first.
 Async<state::LeftOut> Server::restore_archive(const base::Blob& archive) {
   const auto use = std::make_shared<FeatureUse>();
-  auto unpack = [use, archive = until_stopped(archive)]() -> Result<raft::StoredSnapshot> {
+  auto unpack = [use, archive = until_stopped(archive),
+                 former = state::agentless_node(store().snapshot())]() -> Result<raft::StoredSnapshot> {
     Result<raft::StoredSnapshot> read = raft::open_archive(archive);
     if (!read.ok()) return read;
     try {
       StateMachine trial([](Index, const state::Touched&, const state::Aftermath&) {});
       if (const auto tried = trial.restore(read->meta.index, read->state); !tried.ok()) return tried.status();
       *use = features_in_use(trial.store().snapshot());
+      if (const std::optional<model::Node> node = node_to_keep(former, trial.store().snapshot()))
+        read->state = state::with_node(std::move(read->state), *node);
     } catch (const std::bad_alloc&) {
       return Status(Code::kResourceExhausted,
                     "the leader has too little memory to load the snapshot in addition to its state; nothing "
@@ -76,11 +78,7 @@ Async<state::LeftOut> Server::restore_archive(const base::Blob& archive) {
         Index from = good.meta.index;
         if (own && (own->empty() || *own != good.meta.cluster_id || from > log_->last_index()))
           from = raft::index_after_lost_history(from, env_.clock().wall());
-        return base::and_then<state::LeftOut>(
-            log_->replace_state(std::move(good.state), from),
-            [this, former = state::agentless_node(store().snapshot())](state::LeftOut left_out) {
-              return keep_external_checks_claim(*this, former, std::move(left_out));
-            });
+        return log_->replace_state(std::move(good.state), from);
       });
 }
 

@@ -49,6 +49,9 @@ class Image {
 /// The index of the last change that an image has in it; 0 if it says none.
 Index last_change(std::string_view image);
 
+/// The image with a further record, which adds this local node or replaces the one of its name and ID.
+base::Blob with_node(base::Blob image, const model::Node& node);
+
 /// What an image has and there is no place for here: kinds of records and non-empty fields, each with the
 /// number of records.
 using LeftOut = std::map<std::string, std::size_t>;

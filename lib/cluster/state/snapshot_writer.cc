@@ -122,7 +122,7 @@ void write_parts(const Snapshot& snapshot, const model::Node& node, std::string_
   }
 }
 
-void write_node(const Snapshot& snapshot, const model::Node& node, ImageWriter& out) {
+void write_node_record(const model::Node& node, ImageWriter& out) {
   SavedEntity row;
   row.index = node.index;
   row.entity.datacenter = node.datacenter.str();
@@ -134,6 +134,10 @@ void write_node(const Snapshot& snapshot, const model::Node& node, ImageWriter& 
   row.entity.locality = node.locality;
   row.entity.peer = node.peer.str();
   out.entity(row);
+}
+
+void write_node(const Snapshot& snapshot, const model::Node& node, ImageWriter& out) {
+  write_node_record(node, out);
   if (!node.peer.empty()) {
     write_parts<ImportedServiceTable>(snapshot, node, "Service", out);
     write_parts<ImportedCheckTable>(snapshot, node, "Check", out);
@@ -305,6 +309,28 @@ void Image::detach() {
 Index last_change(std::string_view image) {
   ImageHeader header;
   return codec::take_msgpack(image, header).ok() ? header.last_index : 0;
+}
+
+base::Blob with_node(base::Blob image, const model::Node& node) {
+  std::string record;
+  const ImageSink keep = [&record](std::string_view bytes) {
+    record += bytes;
+    return true;
+  };
+  ImageWriter out(keep);
+  write_node_record(node, out);
+  out.flush();
+  const std::uint64_t size = image.size() + record.size();
+  const auto open = [image = std::move(image), record = std::move(record)] {
+    const auto window = std::make_shared<base::ByteWindow>(image.open());
+    return base::ByteWindow([window, rest = std::string_view(record)]() mutable -> Result<std::string_view> {
+      if (Status status = window->fill(1); !status.ok()) return status;
+      const std::string_view chunk = window->bytes();
+      window->consume(chunk.size());
+      return chunk.empty() ? std::exchange(rest, {}) : chunk;
+    });
+  };
+  return {size, open};
 }
 
 }  // namespace discovery::state

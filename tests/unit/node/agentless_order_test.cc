@@ -101,16 +101,20 @@ TEST_CASE("no abandoned write overtakes the next one, wherever it is delayed", "
   }
 }
 
-TEST_CASE("no heartbeat succeeds while the deregistration of its check waits in the log",
-          "[node][agentless]") {
-  OrderFleet fleet([](agent::Config& config) { config.raft_multiplier = 10; });
+TEST_CASE("a flood of heartbeats or refused registrations holds up no other write", "[node][agentless]") {
+  OrderFleet fleet;
   REQUIRE(fleet.enrol("a", kLongTtl) == "200 ");
-  REQUIRE(fleet.write(fleet.leader, "agent/check/pass/service:a") == "200 ");
-  for (const std::size_t step : {1U, 2U}) fleet.world.pause(fleet.machine((fleet.leader + step) % 3), 400ms);
-  fleet.queue(fleet.leader, GENERATE("agent/service/deregister/a", "agent/check/deregister/service:a"),
-              false);
-  fleet.world.run_for(50ms);
-  CHECK_THAT(fleet.write(fleet.leader, "agent/check/pass/service:a"), StartsWith("404"));
+  const bool floods_heartbeats = GENERATE(false, true);
+  const auto reply = Fleet::begin(
+      fleet.send(fleet.follower, "PUT",
+                 floods_heartbeats ? "agent/service/deregister/a" : "agent/check/warn/service:a"));
+  for (int number = 0; number < 2000 && !reply->has_value(); ++number, fleet.world.run_for(1ms)) {
+    Fleet::begin(floods_heartbeats ? fleet.send(fleet.leader, "PUT", "agent/check/pass/service:a")
+                                   : fleet.send(fleet.leader, "PUT", "agent/service/register",
+                                                R"({"Name": "other", "ID": "a", "Address": "10.1.0.2"})"));
+    if (number % 5 == 0) fleet.world.pause(fleet.machine(fleet.follower), 4ms);  // it seems far away
+  }
+  CHECK(*reply->value() == "200 ");
 }
 
 TEST_CASE("a ticket needs no token, because a follower may have an outdated one", "[node][agentless]") {

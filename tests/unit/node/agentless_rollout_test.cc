@@ -212,8 +212,7 @@ TEST_CASE("a restore does not change whether external checks need the servers", 
   CHECK(fleet.becomes("c", 90s) == !is_released);
 }
 
-TEST_CASE("a restore keeps the release of external checks while servers have the setting",
-          "[node][agentless]") {
+TEST_CASE("a restore keeps the release of external checks, also if its leader crashes", "[node][agentless]") {
   AgentlessFleet fleet([](agent::Config& config) { config.agentless.enabled = false; });
   const std::string archive = fleet.wait_for(fleet.agent(0).control().save_state({}, false))->archive;
   fleet.restart_with_setting(fleet.follower, true);
@@ -221,9 +220,15 @@ TEST_CASE("a restore keeps the release of external checks while servers have the
                            R"([{"Node": {"Verb": "set", "Node": {"Node": "_agentless", )"
                            R"("Meta": {"external-checks": "released"}}}}])"),
                StartsWith("200"));
-  REQUIRE(fleet.wait_for(fleet.agent(0).control().restore_state({archive}, {})).ok());
-  fleet.world.run_for(5s);
-  CHECK_THAT(fleet.read(0, "catalog/node/_agentless"), mentions("released"));
+  REQUIRE(fleet.write(0, "kv/newer", "1") == "200 true");
+  const std::size_t leader = fleet.await_leader(), other = (leader + 1) % 3;
+  Fleet::begin(fleet.agent(leader).control().restore_state({archive}, {}));
+  fleet.world.run_for(std::chrono::milliseconds(GENERATE(2, 4, 6, 8, 12, 16, 24, 32, 1000)));
+  fleet.crash(leader);
+  fleet.restart(leader);
+  fleet.world.run_for(20s);
+  CAPTURE(fleet.read(other, "kv/newer"));
+  CHECK_THAT(fleet.read(other, "catalog/node/_agentless"), mentions("released"));
 }
 
 TEST_CASE("two followers confirm a failure that the leader may not probe", "[node][agentless]") {

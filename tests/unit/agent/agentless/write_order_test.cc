@@ -11,23 +11,32 @@ namespace {
 using namespace std::chrono_literals;
 using OrderedVerb = model::AgentlessChange::Verb;
 
+bool admit(WriteOrder& order, const model::WriteTicket& ticket, model::AgentlessChange change,
+           std::string_view instance, Duration now) {
+  change.ticket = ticket;
+  if (!order.allows(change, instance, now)) return false;
+  order.note(change, instance, now);
+  return true;
+}
+
 TEST_CASE("a ticket is valid only at its issuer, and only for its lifetime", "[agentless]") {
   const model::AgentlessChange change{OrderedVerb::kDeregisterService, "a"};
   WriteOrder order(1, 5s), successor(2, 5s);
   const model::WriteTicket ticket = order.issue(6s);
   CHECK(successor.issue(6s).issued == ticket.issued);
-  CHECK_FALSE(successor.admit(ticket, change, "a", 6s));
-  CHECK_FALSE(order.admit({1, ticket.issued + 1ns}, change, "a", 7s));
-  CHECK(order.admit(ticket, change, "a", 6s + WriteOrder::kTicketLifetime));
-  CHECK_FALSE(order.admit(ticket, change, "a", 6s + WriteOrder::kTicketLifetime + 1ns));
+  CHECK_FALSE(admit(successor, ticket, change, "a", 6s));
+  CHECK_FALSE(admit(order, {1, ticket.issued + 1ns}, change, "a", 7s));
+  CHECK(admit(order, ticket, change, "a", 6s + WriteOrder::kTicketLifetime));
+  CHECK_FALSE(admit(order, ticket, change, "a", 6s + WriteOrder::kTicketLifetime + 1ns));
 }
 
 TEST_CASE("IDs that differ only in case share one order", "[agentless]") {
   WriteOrder order(1, 0s);
   const model::WriteTicket earlier = order.issue(1s), later = order.issue(1s);
-  CHECK(order.admit(later, {.verb = OrderedVerb::kUpdateCheck, .id = "Ttl", .status = "passing"}, "Web", 1s));
-  CHECK_FALSE(order.admit(earlier, {.verb = OrderedVerb::kUpdateCheck, .id = "ttl", .status = "critical"},
-                          "web", 1s));
+  CHECK(
+      admit(order, later, {.verb = OrderedVerb::kUpdateCheck, .id = "Ttl", .status = "passing"}, "Web", 1s));
+  CHECK_FALSE(admit(order, earlier, {.verb = OrderedVerb::kUpdateCheck, .id = "ttl", .status = "critical"},
+                    "web", 1s));
 }
 
 TEST_CASE("a write is refused exactly if it has expired or a later one conflicts", "[agentless]") {
@@ -59,15 +68,16 @@ TEST_CASE("a write is refused exactly if it has expired or a later one conflicts
     const Write* last_heartbeat = &write;
     for (const Write& other : admitted) {
       if (other.instance != write.instance || other.ticket.issued < write.ticket.issued) continue;
-      if (!is_heartbeat || other.change.verb != OrderedVerb::kUpdateCheck) {
+      if (other.change.verb != OrderedVerb::kUpdateCheck) {
         is_overtaken = true;
-      } else if (other.change.id == write.change.id && other.ticket.issued > last_heartbeat->ticket.issued) {
+      } else if (is_heartbeat && other.change.id == write.change.id &&
+                 other.ticket.issued > last_heartbeat->ticket.issued) {
         last_heartbeat = &other;
       }
     }
     const bool is_valid = now - write.issued_at <= WriteOrder::kTicketLifetime && !is_overtaken &&
                           last_heartbeat->change.status == write.change.status;
-    REQUIRE(order.admit(write.ticket, write.change, write.instance, now) == is_valid);
+    REQUIRE(admit(order, write.ticket, write.change, write.instance, now) == is_valid);
     if (is_valid) admitted.push_back(write);
   }
 }
