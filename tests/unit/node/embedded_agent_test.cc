@@ -67,6 +67,20 @@ TEST_CASE("several agents live in one process and share nothing", "[api]") {
   REQUIRE((*first)->facts().node_id != (*second)->facts().node_id);
 }
 
+TEST_CASE("a dev agent restores a snapshot that is ahead of its own index", "[api]") {
+  auto ahead = EmbeddedAgent::start(config_on_any_port(), {});
+  auto behind = EmbeddedAgent::start(config_on_any_port(), {});
+  REQUIRE(ahead.ok());
+  REQUIRE(behind.ok());
+  auto source = client_of(**ahead), client = client_of(**behind);
+  for (int n = 0; n < 50; ++n) REQUIRE(source.Put("/v1/kv/key", std::to_string(n), "")->status == 200);
+  const auto restored = client.Put("/v1/snapshot", source.Get("/v1/snapshot")->body, "");
+  REQUIRE(restored);
+  REQUIRE(restored->status == 200);
+  CHECK(client.Get("/v1/kv/key?raw")->body == "49");
+  CHECK(client.Put("/v1/kv/key", "later", "")->body == "true\n");
+}
+
 TEST_CASE("a port that is taken is named", "[api]") {
   auto first = EmbeddedAgent::start(config_on_any_port(), {});
   REQUIRE(first.ok());

@@ -38,11 +38,11 @@ class MemoryLog final : public ReplicatedLog {
   }
   Async<Unit> read_barrier() override { return Unit{}; }
   Async<state::LeftOut> replace_state(base::Blob image, Index from) override {
-    const Index index = std::max(last_index_, from) + 1;
-    Result<state::LeftOut> left_out = consumer_->restore(index, image);
-    if (!left_out.ok()) return left_out.status();
-    last_index_ = index;
-    return *std::move(left_out);
+    // First, because the consumer may propose before restore() returns.
+    const Index previous = std::exchange(last_index_, std::max(last_index_, from) + 1);
+    Result<state::LeftOut> left_out = consumer_->restore(last_index_, image);
+    if (!left_out.ok()) last_index_ = previous;
+    return left_out;
   }
   std::string leader_address() const override { return address_; }
   Index last_index() const noexcept override { return last_index_; }
