@@ -146,6 +146,9 @@ Async<model::Outcome> Coordinator::register_checks(AgentlessChange change, const
   }
   for (const model::LoggedCheck& check : change.checks) {
     if (Status status = policy_.permit(check.spec); !status.ok()) return status;
+    if (const model::CheckPtr holder = state::agentless_check(state, check.spec.id)) {
+      if (Status status = state::check_id_holder(*holder, change.id); !status.ok()) return status;
+    }
     loads[key_of(check.spec.id)] = Load::of(check.spec);
   }
   auto reservation = quota_.reserve({{std::string(model::kAgentlessNode), {.checks = loads}}});

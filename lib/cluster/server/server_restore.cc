@@ -17,22 +17,31 @@
 namespace discovery::server {
 namespace {
 
-/// Whether external checks depend on the servers follows from their settings, which no restore changes. So
-/// this returns the agentless node to put into the `restored` state, if any. `former` is the current one.
-std::optional<model::Node> node_to_keep(const model::NodePtr& former, const state::Snapshot& restored) {
-  const model::NodePtr saved = state::agentless_node(restored);
-  if (!former || (saved && state::claims_external_checks(former) == state::claims_external_checks(saved)))
-    return std::nullopt;
+/// What the trial of an image has found.
+struct ImageFacts {
+  FeatureUse use;
+  model::NodePtr agentless_node;
+  Index last_index = 0;
+};
+
+/// Whether external checks depend on the servers follows from their settings, which no restore changes.
+/// `current` is the agentless node of the running state, or null.
+base::Blob keep_external_checks_claim(base::Blob image, const ImageFacts& facts,
+                                      const model::NodePtr& current) {
+  const model::NodePtr& saved = facts.agentless_node;
+  if (!current || (saved && state::claims_external_checks(current) == state::claims_external_checks(saved)))
+    return image;
   model::Node node;
   if (saved) {
     node = *saved;
   } else {
-    node.name = former->name;
-    node.datacenter = former->datacenter;
-    node.index = {restored.last_index(), restored.last_index()};
+    node.name = current->name;
+    node.datacenter = current->datacenter;
+    node.index.create = facts.last_index;
   }
-  node.meta = former->meta;
-  return node;
+  node.index.modify = facts.last_index;
+  node.meta = current->meta;
+  return state::with_node(std::move(image), node);
 }
 
 }  // namespace
@@ -46,17 +55,16 @@ Async<state::LeftOut> Server::restore_state(model::IncomingArchive archive, cons
 
 /// A state that cannot be read must not come into the log: it is tried beside the running one first.
 Async<state::LeftOut> Server::restore_archive(const base::Blob& archive) {
-  const auto use = std::make_shared<FeatureUse>();
-  auto unpack = [use, archive = until_stopped(archive),
-                 former = state::agentless_node(store().snapshot())]() -> Result<raft::StoredSnapshot> {
+  const auto facts = std::make_shared<ImageFacts>();
+  auto unpack = [facts, archive = until_stopped(archive)]() -> Result<raft::StoredSnapshot> {
     Result<raft::StoredSnapshot> read = raft::open_archive(archive);
     if (!read.ok()) return read;
     try {
       StateMachine trial([](Index, const state::Touched&, const state::Aftermath&) {});
-      if (const auto tried = trial.restore(read->meta.index, read->state); !tried.ok()) return tried.status();
-      *use = features_in_use(trial.store().snapshot());
-      if (const std::optional<model::Node> node = node_to_keep(former, trial.store().snapshot()))
-        read->state = state::with_node(std::move(read->state), *node);
+      if (const auto loaded = trial.restore(read->meta.index, read->state); !loaded.ok())
+        return loaded.status();
+      const state::Snapshot tried = trial.store().snapshot();
+      *facts = {features_in_use(tried), state::agentless_node(tried), tried.last_index()};
     } catch (const std::bad_alloc&) {
       return Status(Code::kResourceExhausted,
                     "the leader has too little memory to load the snapshot in addition to its state; nothing "
@@ -66,19 +74,21 @@ Async<state::LeftOut> Server::restore_archive(const base::Blob& archive) {
   };
   return base::and_then<state::LeftOut>(
       env::computed_by<raft::StoredSnapshot>(*archivist_, std::move(unpack)),
-      [this, use](raft::StoredSnapshot good) -> Async<state::LeftOut> {
-        if (const model::ClusterServer* const old = server_below(use->level)) {
-          return invalid_argument("this snapshot needs feature level " + std::to_string(use->level) + " (" +
-                                  use->feature + "), which the server at " + old->address +
+      [this, facts](raft::StoredSnapshot good) -> Async<state::LeftOut> {
+        if (const model::ClusterServer* const old = server_below(facts->use.level)) {
+          return invalid_argument("this snapshot needs feature level " + std::to_string(facts->use.level) +
+                                  " (" + facts->use.feature + "), which the server at " + old->address +
                                   " has not reported: upgrade, start or remove that server first");
         }
-        if (Status status = use->vault_ca ? check_vault_support() : Status(); !status.ok()) return status;
+        if (Status status = facts->use.vault_ca ? check_vault_support() : Status(); !status.ok())
+          return status;
         // The cluster that saved the archive went on to later indexes, which are the fences of its locks.
         const std::optional<std::string> own = log_->cluster_id();
         Index from = good.meta.index;
         if (own && (own->empty() || *own != good.meta.cluster_id || from > log_->last_index()))
           from = raft::index_after_lost_history(from, env_.clock().wall());
-        return log_->replace_state(std::move(good.state), from);
+        const model::NodePtr current = state::agentless_node(store().snapshot());
+        return log_->replace_state(keep_external_checks_claim(std::move(good.state), *facts, current), from);
       });
 }
 

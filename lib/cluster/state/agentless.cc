@@ -52,11 +52,7 @@ Status define_check(Transaction& tx, const model::ServiceInstance& service, cons
   if (spec.interval > Duration::zero()) check.interval = base::format_go_duration(spec.interval);
   if (spec.timeout > Duration::zero()) check.timeout = base::format_go_duration(spec.timeout);
   if (const model::CheckPtr before = agentless_check(tx, spec.id)) {
-    if (!base::equal_ignoring_case(before->service_id, service.id)) {
-      return {Code::kConflict,
-              "the check ID " + base::go_quote(spec.id) +
-                  " belongs to another instance; agentless IDs must be unique in the datacenter"};
-    }
+    if (Status status = check_id_holder(*before, service.id); !status.ok()) return status;
     if (kind != model::CheckKind::kMaintenance) check.status = before->status;
     check.output = before->output;
   }
@@ -122,6 +118,13 @@ Status check_id_holder(const model::ServiceInstance& holder, const model::Servic
           "the service ID " + base::go_quote(wanted.id) + " is in use by " +
               (same_name ? "the instance at " + holder.address : "another service") +
               "; choose an ID that is unique in the datacenter, or deregister that instance"};
+}
+
+Status check_id_holder(const model::HealthCheck& holder, std::string_view service_id) {
+  if (base::equal_ignoring_case(holder.service_id, service_id)) return {};
+  return {Code::kConflict,
+          "the check ID " + base::go_quote(holder.check_id) +
+              " belongs to another instance; agentless IDs must be unique in the datacenter"};
 }
 
 bool is_agentless(const model::HealthCheck& check) {

@@ -63,6 +63,8 @@ std::optional<model::CheckSpec> external_probe(const model::HealthCheck& check);
 
 /// kConflict unless `wanted` is the same instance as `holder`, which has its ID.
 Status check_id_holder(const model::ServiceInstance& holder, const model::ServiceInstance& wanted);
+/// kConflict unless the check belongs to that instance.
+Status check_id_holder(const model::HealthCheck& holder, std::string_view service_id);
 /// kNotFound. kConflict: an ID belongs to another host or instance.
 Status change_agentless(Transaction& tx, const model::AgentlessChange& change);
 

@@ -117,6 +117,20 @@ TEST_CASE("a flood of heartbeats or refused registrations holds up no other writ
   CHECK(*reply->value() == "200 ");
 }
 
+TEST_CASE("a registration with another instance's check ID renews no TTL", "[node][agentless]") {
+  OrderFleet fleet;
+  REQUIRE(fleet.enrol("a", kPassingTtl) == "200 ");
+  REQUIRE(fleet.enrol("b", kLongTtl) == "200 ");
+  for (int second = 0; second < 11; ++second, fleet.world.run_for(1s)) {
+    REQUIRE_THAT(
+        fleet.write(0, "agent/service/register",
+                    R"({"Name": "web", "ID": "a", "Address": "10.1.0.1", "Checks": [)"
+                    R"({"CheckID": "service:a", "TTL": "9s"}, {"CheckID": "service:b", "TTL": "9s"}]})"),
+        StartsWith("409"));
+  }
+  CHECK(fleet.health() == "cp");
+}
+
 TEST_CASE("a ticket needs no token, because a follower may have an outdated one", "[node][agentless]") {
   OrderFleet fleet([](agent::Config& config) { config.acl = {.enabled = true, .default_policy = "deny"}; });
   const model::AgentlessCommand request{std::make_shared<const model::AgentlessChange>(
