@@ -79,6 +79,10 @@ TEST_CASE("a dev agent restores a snapshot that is ahead of its own index", "[ap
   REQUIRE(restored->status == 200);
   CHECK(client.Get("/v1/kv/key?raw")->body == "49");
   CHECK(client.Put("/v1/kv/key", "later", "")->body == "true\n");
+  // The snapshot's node has the same name and another ID.
+  CHECK_THAT(client.Get("/v1/catalog/node/one")->body, Catch::Contains((*behind)->facts().node_id));
+  REQUIRE(client.Put("/v1/agent/service/register", R"({"Name": "web"})", "")->status == 200);
+  CHECK_THAT(client.Get("/v1/health/service/web?passing")->body, Catch::Contains("web"));
 }
 
 TEST_CASE("a port that is taken is named", "[api]") {
