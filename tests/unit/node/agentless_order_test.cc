@@ -136,8 +136,9 @@ TEST_CASE("a ticket needs no token, because a follower may have an outdated one"
   const model::AgentlessCommand request{std::make_shared<const model::AgentlessChange>(
       model::AgentlessChange{model::AgentlessChange::Verb::kTicket})};
   const std::string token = GENERATE("", "outdated");
-  CHECK(fleet.wait_for(fleet.backend(fleet.follower).apply(request, {.token = token})).status().message() ==
-        "");
+  const Status status =
+      fleet.wait_for(fleet.backend(fleet.follower).apply(request, {.token = token})).status();
+  CHECK(status.message().empty());
 }
 
 TEST_CASE("concurrent writes to one instance all succeed", "[node][agentless]") {
