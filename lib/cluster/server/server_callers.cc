@@ -23,6 +23,7 @@
 #include "lib/foundation/base/uuid.h"
 #include "lib/model/acl/acl.h"
 #include "lib/model/acl/subject.h"
+#include "lib/model/catalog/agentless.h"
 #include "lib/model/catalog/prepared_query.h"
 #include "lib/model/command_rules.h"
 #include "lib/model/config/config_entry.h"
