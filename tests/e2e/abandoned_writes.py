@@ -4,7 +4,7 @@
 import socket
 
 from harness import cluster
-from harness.abandoned import check_abandoned_writes
+from harness.abandoned import check_abandoned_pipelines, check_abandoned_writes, raw_deregistration, register
 from harness.check import expect
 from harness.cluster import PATIENT, SERVERS
 
@@ -19,12 +19,29 @@ def check_half_closed_connection(at):
     expect("the response tells what happened", ("the write was dropped" if is_listed else "200 OK") in response, seen=response)
 
 
+def check_live_pipeline(at):
+    """Only the last write has no request behind it."""
+    for name in "first", "last":
+        register(at, name)
+    with socket.create_connection((at, 8500), timeout=20) as connection:
+        connection.sendall(raw_deregistration("first") + raw_deregistration("last"))
+        responses = ""
+        while "200 OK" not in responses:
+            received = connection.recv(4096).decode()
+            expect("the connection stays open", received != "", seen=responses)
+            responses += received
+    expect("the refusal names its cause", "pipelined" in responses, seen=responses)
+    expect("the remaining instances", {"first", "last"} & set(cluster.call(at, "agent/services")), {"first"})
+
+
 def scenario():
     settings = "-hcl=agentless { enabled = true } limits { http_max_conns_per_client = 0 }"
     servers = {address: cluster.start_server(address, settings, PATIENT) for address in SERVERS}
     for pause, count in (0.5, 12), (2.6, 600):
         check_abandoned_writes(servers, pause=pause, count=count)
+    check_abandoned_pipelines(servers)
     check_half_closed_connection(SERVERS[0])
+    check_live_pipeline(SERVERS[0])
 
 
 if __name__ == "__main__":

@@ -107,8 +107,10 @@ std::vector<ChangeSender::Pending> ChangeSender::take(Batches::iterator batch) {
 
 void ChangeSender::forward(Pending pending, const model::WriteTicket& ticket) {
   // Not kCancelled, so that a client that has only closed its sending side gets this response.
-  if (pending.call.stop.stop_requested())
-    return pending.end({Code::kUnavailable, "the caller stopped waiting, so the write was dropped"});
+  if (pending.call.stop.stop_requested()) {
+    return pending.end({Code::kUnavailable,
+                        "the caller stopped waiting or pipelined another request, so the write was dropped"});
+  }
   if (now() >= pending.deadline) return pending.end({Code::kDeadlineExceeded, "the write timed out unsent"});
   pending.change.ticket = ticket;
   Call call = pending.call;

@@ -40,6 +40,7 @@ class Connection final : public Exchange, public Supervised {
   void finish() override;
   void abandon() noexcept override;
   void on_disconnect(UniqueFunction<void()> callback) override;
+  void treat_pipelining_as_disconnect() override;
   bool disconnected() const noexcept override { return client_gone_; }
   bool on_connection_end(std::weak_ptr<EndListener> listener) override;
   void read_body(BodyCallback done) override;
@@ -111,6 +112,7 @@ class Connection final : public Exchange, public Supervised {
   void hand_over(Successor successor);
   void report_end();
   void report_disconnect();
+  void report_pipelining();
   void call_later(void (Connection::*what)());
   const base::Lifetime& lifetime();
   void wait_for(Wait what);
@@ -135,6 +137,8 @@ class Connection final : public Exchange, public Supervised {
   bool chunked_ = false;        // the stream's pieces become chunks
   bool piece_waits_ = false;    // for the write that is under way
   bool end_waits_ = false;      // likewise
+  /// See treat_pipelining_as_disconnect().
+  bool reports_pipelining_ = false;
 
   ReadBuffer in_;
   HeadScanner scanner_;

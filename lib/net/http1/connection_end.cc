@@ -17,6 +17,7 @@ Status client_is_gone() { return {Code::kUnavailable, "the client has disconnect
 bool Connection::end_waiting() {
   responder_out_ = false;
   on_disconnect_ = nullptr;
+  reports_pipelining_ = false;
   piece_done_ = nullptr;
   if (streamed_) (void)streamed_->upload.take_reader();
   end_anonymous();
@@ -115,6 +116,16 @@ void Connection::report_disconnect() {
 void Connection::on_disconnect(UniqueFunction<void()> callback) {
   on_disconnect_ = std::move(callback);
   if (client_gone_) call_later(&Connection::report_disconnect);
+}
+
+void Connection::treat_pipelining_as_disconnect() {
+  reports_pipelining_ = true;
+  if (!in_.empty()) call_later(&Connection::report_pipelining);  // the buffer may still hold this request
+}
+
+void Connection::report_pipelining() {
+  constexpr std::size_t kEmptyLine = 2;  // some clients send one after a body
+  if (reports_pipelining_ && in_.size() > kEmptyLine) report_disconnect();
 }
 
 bool Connection::on_connection_end(std::weak_ptr<EndListener> listener) {

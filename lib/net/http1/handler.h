@@ -45,6 +45,8 @@ class Exchange {
   /// Nobody will answer.
   virtual void abandon() noexcept = 0;
   virtual void on_disconnect(UniqueFunction<void()> callback) = 0;
+  /// The default is for exchanges that cannot have pipelined requests.
+  virtual void treat_pipelining_as_disconnect() {}
   virtual bool disconnected() const noexcept = 0;
   virtual bool on_connection_end(std::weak_ptr<EndListener> listener) = 0;
   /// The default is for exchanges whose requests are always complete.
@@ -112,6 +114,10 @@ class Responder {
   /// free what waits. Asked after the client went, it is called soon. A later callback replaces an earlier
   /// one.
   void on_disconnect(UniqueFunction<void()> callback) { exchange_->on_disconnect(std::move(callback)); }
+
+  /// Also calls that callback if the client pipelines a request behind this one. A connection stops reading
+  /// such requests, so they can hide its end. The response is still sent. REQUIRES: after on_disconnect().
+  void treat_pipelining_as_disconnect() { exchange_->treat_pipelining_as_disconnect(); }
 
   /// Tells `listener`, as long as somebody else holds it, when the client ends the connection, which may be
   /// long after the answer; soon, if it has gone already. A connection with a listener may be idle as long as

@@ -96,6 +96,9 @@ class Relay::RelayedExchange final : public Exchange, public std::enable_shared_
       if (const auto self = weak.lock()) self->report_disconnect();
     });
   }
+  void treat_pipelining_as_disconnect() override {
+    to_serving_loop([this] { responder_->treat_pipelining_as_disconnect(); });
+  }
   bool disconnected() const noexcept override { return disconnected_; }
 
   /// Concurrent HTTP/2 requests may take the last room; the listener is then told at once instead of never.

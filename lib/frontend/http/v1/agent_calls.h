@@ -31,10 +31,12 @@ inline void finish(Reply reply, Async<Unit> done, const FailureStatus& statuses 
 inline Call caller(const Request& request) { return {.token = request.token()}; }
 
 /// The same for a write to a service or a check. One that goes to the cluster is dropped if the client
-/// leaves.
+/// leaves, or may have left behind pipelined requests.
 inline Call waiting_caller(const Request& request, Reply& reply) {
   Call call = caller(request);
-  if (request.context.options.agentless) call.stop = stop_on_disconnect(reply);
+  if (!request.context.options.agentless) return call;
+  call.stop = stop_on_disconnect(reply);
+  reply.treat_pipelining_as_disconnect();
   return call;
 }
 
