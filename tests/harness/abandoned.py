@@ -1,6 +1,7 @@
 """Agentless writes that wait in the sockets of a paused server after their callers have left."""
 
 import signal
+import socket
 import time
 
 from .check import expect
@@ -11,6 +12,18 @@ from .network import connect, request
 def register(at, name):
     body = {"Name": "abandoned", "ID": name, "Address": "127.0.1.1", "Check": {"TTL": "1h", "Status": "passing"}}
     expect(f"the registration of {name}", request(at, "PUT", "/v1/agent/service/register", body).status, 200)
+
+
+def raw_deregistration(name):
+    return f"PUT /v1/agent/service/deregister/{name} HTTP/1.1\r\nHost: discovery\r\n\r\n".encode()
+
+
+def lost_instances(names, resumed, leader):
+    register(leader, "probe")
+    wait_for("a write at the resumed server", lambda: call(resumed, "agent/check/pass/service:probe", {}) is not None)
+    time.sleep(1)
+    passing = {row["Service"]["ID"] for row in call(leader, "health/service/abandoned?passing&consistent")}
+    return sorted(set(names) - passing)
 
 
 def check_abandoned_writes(servers, *, pause, count, balancer=None):
@@ -43,7 +56,22 @@ def check_abandoned_writes(servers, *, pause, count, balancer=None):
     finally:
         servers[paused].send_signal(signal.SIGCONT)
 
-    wait_for("a write at the resumed server", lambda: call(paused, f"agent/check/pass/service:{names[0]}", {}) is not None)
-    time.sleep(1)
-    passing = {row["Service"]["ID"] for row in call(leader, "health/service/abandoned?passing&consistent")}
-    expect(f"the instances that are lost after a pause of {pause} s", sorted(set(names) - passing), [])
+    expect(f"the instances that are lost after a pause of {pause} s", lost_instances(names, paused, leader), [])
+
+
+def check_abandoned_pipelines(servers):
+    """The server stops reading a long pipeline, so it cannot see the end of that connection."""
+    leader = healthy_leader()
+    paused = next(address for address in SERVERS if address != leader)
+    pipelines = [[f"pipelined{depth}-{number}" for number in range(depth)] for depth in (2, 30, 300)]
+    names = [name for pipeline in pipelines for name in pipeline]
+    servers[paused].send_signal(signal.SIGSTOP)
+    try:
+        for pipeline in pipelines:
+            with socket.create_connection((paused, 8500), timeout=20) as connection:
+                connection.sendall(b"".join(map(raw_deregistration, pipeline)))
+        for name in names:
+            register(leader, name)
+    finally:
+        servers[paused].send_signal(signal.SIGCONT)
+    expect("the instances that abandoned pipelines removed", lost_instances(names, paused, leader), [])

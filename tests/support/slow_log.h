@@ -75,10 +75,10 @@ class SlowLog final : public ReplicatedLog {
     });
   }
 
-  Async<state::LeftOut> replace_state(base::Blob image, Index from) override {
+  Async<state::LeftOut> replace_state(UniqueFunction<base::Blob()> image, Index from) override {
     while (!under_way_.empty()) apply_first();
     applied_ = std::max(applied_, from) + 1;
-    return consumer_->restore(applied_, image);
+    return consumer_->restore(applied_, image());
   }
 
   std::string leader_address() const override { return leads_ ? "10.0.0.1:8300" : ""; }

@@ -51,7 +51,8 @@ void Backups::restore(std::string path, UniqueFunction<void(Status)> done) {
   env::computed_by<StoredSnapshot>(*verifier_, std::move(verify))
       .then([this, done = std::move(done)](Result<StoredSnapshot> backup) mutable {
         if (!backup.ok()) return done(backup.status());
-        node_.replace(std::move(backup->state), backup->meta.index, std::move(done));
+        node_.replace([state = std::move(backup->state)] { return state; }, backup->meta.index,
+                      std::move(done));
       });
 }
 

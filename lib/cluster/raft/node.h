@@ -213,8 +213,9 @@ class Node {
   void add_voter(const Change& change, UniqueFunction<void(Status)> done);
   /// Replaces the state of all servers or of none, after what was proposed before and after the index `from`.
   /// `done` is called when that is committed, and applied here; other changes are refused until then. `state`
-  /// owns its bytes. Errors: as propose(). REQUIRES: NodeOptions::snapshots is null.
-  void replace(base::Blob state, Index from, UniqueFunction<void(Status)> done);
+  /// is called once all earlier entries are applied, and its result owns its bytes. Errors: as propose().
+  /// REQUIRES: NodeOptions::snapshots is null.
+  void replace(UniqueFunction<base::Blob()> state, Index from, UniqueFunction<void(Status)> done);
   /// Hands leadership over, see Core::transfer(); `done` is called when this server leads no more. Errors
   /// as there, and kUnavailable: nobody has taken over in time.
   void transfer(std::string_view to, UniqueFunction<void(Status)> done);
@@ -280,7 +281,7 @@ class Node {
   };
   /// A restore, from the request until it is applied.
   struct Replacement {
-    std::shared_ptr<const base::Blob> state{};  ///< null once the leader has begun to store it
+    UniqueFunction<base::Blob()> state{};  ///< null once the leader has begun to store it
     Index from = 0;
     std::uint64_t term = 0;  ///< in which it was requested
     Time due{};              ///< for earlier entries to commit

@@ -280,7 +280,8 @@ void Node::skip_lost_indexes() {
   env::computed_by<base::Blob>(*snapshot_worker_, copy)
       .then([this, end, term = core_->term()](Result<base::Blob> state) {
         if (!state.ok() || core_->term() != term || !skip_due_) return end(state.status());
-        replace(*std::move(state), index_after_lost_history(applied_, env_.clock().wall()), end);
+        replace([image = *std::move(state)] { return image; },
+                index_after_lost_history(applied_, env_.clock().wall()), end);
       });
 }
 

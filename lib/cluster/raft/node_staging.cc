@@ -134,11 +134,11 @@ void Node::watch_spreading() {
   settle_soon();
 }
 
-void Node::replace(base::Blob state, Index from, UniqueFunction<void(Status)> done) {
+void Node::replace(UniqueFunction<base::Blob()> state, Index from, UniqueFunction<void(Status)> done) {
   if (!broken_.ok()) return done(broken_);
   if (replacement_) return done({Code::kFailedPrecondition, "another restore is in progress"});
-  replacement_.emplace(Replacement{std::make_shared<const base::Blob>(std::move(state)), from, core_->term(),
-                                   now() + options_.timeout, std::move(done)});
+  replacement_.emplace(
+      Replacement{std::move(state), from, core_->term(), now() + options_.timeout, std::move(done)});
   settle_soon();
 }
 
@@ -155,8 +155,8 @@ void Node::begin_replacement() {
   if (!mark.ok()) return end_replacement(mark.status());
   if (mark->last.term != replacement_->term)
     return end_replacement({Code::kNotLeader, "leadership was lost; nothing was changed"});
-  const SnapshotRequest snapshot{.mark = *std::move(mark),
-                                 .stored = std::exchange(replacement_->state, nullptr)};
+  const auto state = std::make_shared<const base::Blob>(std::exchange(replacement_->state, nullptr)());
+  const SnapshotRequest snapshot{.mark = *std::move(mark), .stored = state};
   store_staged(snapshot, [this, snapshot](const Status& stored) {
     if (stored.ok()) return commit_replacement(snapshot);
     end_replacement(

@@ -87,8 +87,10 @@ Async<state::LeftOut> Server::restore_archive(const base::Blob& archive) {
         Index from = good.meta.index;
         if (own && (own->empty() || *own != good.meta.cluster_id || from > log_->last_index()))
           from = raft::index_after_lost_history(from, env_.clock().wall());
-        const model::NodePtr current = state::agentless_node(store().snapshot());
-        return log_->replace_state(keep_external_checks_claim(std::move(good.state), *facts, current), from);
+        auto image = [this, facts, saved = std::move(good.state)] {
+          return keep_external_checks_claim(saved, *facts, state::agentless_node(store().snapshot()));
+        };
+        return log_->replace_state(std::move(image), from);
       });
 }
 

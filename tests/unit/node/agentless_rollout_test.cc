@@ -212,6 +212,30 @@ TEST_CASE("a restore does not change whether external checks need the servers", 
   CHECK(fleet.becomes("c", 90s) == !is_released);
 }
 
+TEST_CASE("a restore keeps a claim or release of external checks that is still committing",
+          "[node][agentless]") {
+  AgentlessFleet fleet([](agent::Config& config) { config.agentless.enabled = false; });
+  const auto set_mark = [&](bool released) {
+    const std::string meta = released ? R"("external-checks": "released")" : "";
+    return fleet.send(
+        fleet.leader, "PUT", "txn",
+        R"([{"Node": {"Verb": "set", "Node": {"Node": "_agentless", "Meta": {)" + meta + "}}}}]");
+  };
+  const bool releases = GENERATE(false, true);
+  REQUIRE_THAT(*fleet.wait_for(set_mark(!releases)), StartsWith("200"));
+  const std::string archive = fleet.wait_for(fleet.agent(0).control().save_state({}, false))->archive;
+
+  for (const std::size_t at : {fleet.follower, (fleet.follower + 1) % 3})
+    fleet.world.pause(fleet.machine(at), 200ms);
+  const auto marked = Fleet::begin(set_mark(releases));
+  fleet.world.run_for(10ms);
+  REQUIRE_FALSE(marked->has_value());
+  REQUIRE(fleet.wait_for(fleet.agent(fleet.leader).control().restore_state({archive}, {})).ok());
+  REQUIRE(marked->has_value());
+  REQUIRE_THAT(***marked, StartsWith("200"));
+  CHECK(mentions("released").match(fleet.read(fleet.leader, "catalog/node/_agentless")) == releases);
+}
+
 TEST_CASE("a restore keeps the release of external checks, also if its leader crashes", "[node][agentless]") {
   AgentlessFleet fleet([](agent::Config& config) { config.agentless.enabled = false; });
   const std::string archive = fleet.wait_for(fleet.agent(0).control().save_state({}, false))->archive;

@@ -37,10 +37,10 @@ class MemoryLog final : public ReplicatedLog {
                           result->number};
   }
   Async<Unit> read_barrier() override { return Unit{}; }
-  Async<state::LeftOut> replace_state(base::Blob image, Index from) override {
+  Async<state::LeftOut> replace_state(UniqueFunction<base::Blob()> image, Index from) override {
     // First, because the consumer may propose before restore() returns.
     const Index previous = std::exchange(last_index_, std::max(last_index_, from) + 1);
-    Result<state::LeftOut> left_out = consumer_->restore(last_index_, image);
+    Result<state::LeftOut> left_out = consumer_->restore(last_index_, image());
     if (!left_out.ok()) last_index_ = previous;
     return left_out;
   }

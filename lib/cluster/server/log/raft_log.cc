@@ -64,7 +64,7 @@ Async<Unit> RaftLog::read_barrier() {
   });
 }
 
-Async<state::LeftOut> RaftLog::replace_state(base::Blob image, Index from) {
+Async<state::LeftOut> RaftLog::replace_state(UniqueFunction<base::Blob()> image, Index from) {
   return Async<state::LeftOut>::pending([this, image = std::move(image), from](auto done) mutable {
     node_->replace(std::move(image), from, [this, done = std::move(done)](Status replaced) mutable {
       replaced.ok() ? done(left_out_) : done(std::move(replaced));

@@ -40,7 +40,7 @@ class RaftLog final : public ReplicatedLog, private raft::Consumer {
   Status start(ReplicatedLog::Consumer& consumer) override;
   Async<model::Outcome> propose(std::string entry, Duration timeout) override;
   Async<Unit> read_barrier() override;
-  Async<state::LeftOut> replace_state(base::Blob image, Index from) override;
+  Async<state::LeftOut> replace_state(UniqueFunction<base::Blob()> image, Index from) override;
   void resume() override { node_->resume_applying(); }
   std::optional<std::string> cluster_id() const override;
   std::string leader_address() const override;

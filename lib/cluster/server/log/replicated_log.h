@@ -71,8 +71,9 @@ class ReplicatedLog {
 
   /// Replaces the state of all servers by that of a good image, as a change of its own behind all that were
   /// proposed before, and behind the index `from`, which is the image's: what is in it must not be newer than
-  /// what comes next. Completes with what was left out. Errors: as propose().
-  virtual Async<state::LeftOut> replace_state(base::Blob image, Index from) = 0;
+  /// what comes next. `image` is called once the earlier changes are applied. Completes with what was left
+  /// out. Errors: as propose().
+  virtual Async<state::LeftOut> replace_state(UniqueFunction<base::Blob()> image, Index from) = 0;
 
   /// See Consumer::try_apply().
   virtual void resume() {}

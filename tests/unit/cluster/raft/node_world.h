@@ -146,8 +146,8 @@ class World {
   }
   Ending replace(std::size_t at, const std::string& text, Index from) {
     auto ending = std::make_shared<std::optional<Status>>();
-    places[at].node->replace(base::Blob::owning(std::make_shared<const std::string>(text)), from,
-                             [ending](Status status) { *ending = std::move(status); });
+    places[at].node->replace([text] { return base::Blob::owning(std::make_shared<const std::string>(text)); },
+                             from, [ending](Status status) { *ending = std::move(status); });
     return ending;
   }
   std::vector<std::string> snapshot_files(std::size_t at) const {
