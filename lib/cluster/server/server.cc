@@ -9,7 +9,7 @@
 #include <variant>
 
 #include "lib/cluster/server/leader/decisions.h"
-#include "lib/cluster/server/requests/follower_reads.h"
+#include "lib/cluster/server/requests/read_rounds.h"
 #include "lib/cluster/state/acl.h"
 #include "lib/cluster/state/prepared_queries.h"
 #include "lib/cluster/state/sessions.h"
@@ -184,7 +184,7 @@ Server::Server(env::Env& env, ServerOptions options, std::unique_ptr<ReplicatedL
 
 Server::~Server() {
   stopping_ = true;
-  follower_reads_.reset();
+  read_rounds_.reset();
 }
 
 Status Server::start() {
@@ -211,7 +211,7 @@ Status Server::start() {
         options_.raft_log != nullptr ? options_.raft_log->node().core().last().index : log_->last_index();
   if (status.ok() && autopilot_) {
     autopilot_->start();
-    follower_reads_ = std::make_unique<FollowerReads>(env_, *options_.raft_log, *autopilot_);
+    read_rounds_ = std::make_unique<ReadRounds>(env_, *options_.raft_log, *autopilot_);
     check_contact();
   }
   return status;

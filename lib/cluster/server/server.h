@@ -32,7 +32,7 @@
 
 namespace discovery::server {
 
-class FollowerReads;
+class ReadRounds;
 
 /// What a server is told about itself.
 struct ServerOptions {
@@ -309,9 +309,9 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Contact contact_ = Contact::kCurrent;
   Duration waits_ended_at_{};  ///< by check_contact()
   const std::unique_ptr<env::Timer> contact_check_ = env_.make_timer();
-  std::unique_ptr<Autopilot> autopilot_;           ///< null: it is alone
-  std::unique_ptr<Leader> leader_;                 ///< null: it does not lead
-  std::unique_ptr<FollowerReads> follower_reads_;  ///< null: it is alone
+  std::unique_ptr<Autopilot> autopilot_;     ///< null: it is alone
+  std::unique_ptr<Leader> leader_;           ///< null: it does not lead
+  std::unique_ptr<ReadRounds> read_rounds_;  ///< null: it is alone
   LeaderRoute route_;
   const std::unique_ptr<ReplicatedLog>
       log_;  ///< it answers those who wait for it when it goes, which is first

@@ -8,7 +8,7 @@
 #include <variant>
 
 #include "lib/cluster/auth/identity_watch.h"
-#include "lib/cluster/server/requests/follower_reads.h"
+#include "lib/cluster/server/requests/read_rounds.h"
 #include "lib/cluster/server/server.h"
 #include "lib/cluster/state/ca.h"
 #include "lib/cluster/state/prepared_queries.h"
@@ -64,8 +64,8 @@ Async<model::Answer> Server::query_on_loop(model::Query&& query, model::Read&& r
   // Blocking queries stay with the leader, which learns of a commit first.
   const bool suits_follower =
       serving.follower_reads && read.consistency != Consistency::kStale && read.min_index == 0;
-  if (!leader_ && follower_reads_ && suits_follower && follower_reads_->leader_serves_read_index() &&
-      follower_reads_->available())
+  if (!leader_ && read_rounds_ && suits_follower && read_rounds_->leader_serves_read_index() &&
+      read_rounds_->available())
     return query_as_follower(std::move(query), std::move(read));
   return query_for_caller(std::move(query), std::move(read));
 }
@@ -81,13 +81,13 @@ Async<model::Answer> Server::query_as_follower(model::Query&& query, model::Read
   return Async<model::Answer>::pending(
       [this, held = std::move(held)](Async<model::Answer>::Callback done) mutable {
         held->done = std::move(done);
-        follower_reads_->await([this, held = std::move(held)](FollowerReads::Outcome outcome) mutable {
-          if (outcome == FollowerReads::Outcome::kStopped) return held->done(stopped());
-          const bool current = outcome == FollowerReads::Outcome::kCurrent;
+        read_rounds_->await([this, held = std::move(held)](ReadRounds::Outcome outcome) mutable {
+          if (outcome == ReadRounds::Outcome::kStopped) return held->done(stopped());
+          const bool current = outcome == ReadRounds::Outcome::kCurrent;
           if (current) held->read.consistency = Consistency::kStale;
           Async<model::Answer> answered = query_for_caller(std::move(held->query), std::move(held->read));
           answered.then([current, held = std::move(held)](Result<model::Answer> answer) {
-            if (current && answer.ok()) FollowerReads::mark_current(answer->meta);
+            if (current && answer.ok()) ReadRounds::mark_current(answer->meta);
             held->done(std::move(answer));
           });
         });
@@ -106,7 +106,7 @@ Async<model::SavedState> Server::save_state(const Call& call, bool stale) {
   if (!is_local(call.datacenter)) return model::no_path();
   if (stale && may_answer(Consistency::kStale)) return archive_state();
   if (Status status = stale ? check_catching_up() : Status(); !status.ok()) return status;
-  if (!leader_ && !(follower_reads_ && follower_reads_->leader_serves_read_index()))
+  if (!leader_ && !(read_rounds_ && read_rounds_->leader_serves_read_index()))
     return Status(Code::kNotLeader, model::no_leader().message());
   return base::and_then<model::SavedState>(log_->read_barrier(), [this](Unit) { return archive_state(); });
 }
@@ -114,7 +114,7 @@ Async<model::SavedState> Server::save_state(const Call& call, bool stale) {
 Async<Unit> Server::catch_up() {
   if (stopping_) return stopped();
   if (may_answer(Consistency::kDefault)) return Unit();
-  if (follower_reads_ && !leader_address().empty() && !follower_reads_->leader_serves_read_index())
+  if (read_rounds_ && !leader_address().empty() && !read_rounds_->leader_serves_read_index())
     return Status(Code::kUnavailable, "the leader has not reported a feature level");
   return log_->read_barrier();
 }

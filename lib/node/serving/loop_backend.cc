@@ -3,7 +3,7 @@
 #include <new>
 #include <utility>
 
-#include "lib/cluster/server/requests/follower_reads.h"
+#include "lib/cluster/server/requests/read_rounds.h"
 #include "lib/foundation/base/and_then.h"
 
 namespace discovery::node {
@@ -110,7 +110,7 @@ void LoopBackend::release(HeldRead& held, bool is_current) {
   held.read.consistency = Consistency::kStale;
   query(std::move(held.query), std::move(held.read))
       .then([done = std::move(held.done)](Result<model::Answer> answer) mutable {
-        if (answer.ok()) server::FollowerReads::mark_current(answer->meta);
+        if (answer.ok()) server::ReadRounds::mark_current(answer->meta);
         done(std::move(answer));
       });
 }

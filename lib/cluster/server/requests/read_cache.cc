@@ -4,7 +4,7 @@
 #include <variant>
 
 #include "lib/cluster/query/permissions.h"
-#include "lib/cluster/server/requests/follower_reads.h"
+#include "lib/cluster/server/requests/read_rounds.h"
 #include "lib/model/staleness.h"
 
 namespace discovery::server {
@@ -26,10 +26,10 @@ bool ReadCache::needs_read_index(const model::Query& query, const model::Read& r
 }
 
 void ReadCache::await_read_index(UniqueFunction<void(bool)> done) const {
-  FollowerReads* const rounds = server_.follower_reads_.get();
+  ReadRounds* const rounds = server_.read_rounds_.get();
   if (rounds == nullptr || !rounds->available()) return done(false);
-  rounds->await([done = std::move(done)](FollowerReads::Outcome outcome) mutable {
-    done(outcome == FollowerReads::Outcome::kCurrent);
+  rounds->await([done = std::move(done)](ReadRounds::Outcome outcome) mutable {
+    done(outcome == ReadRounds::Outcome::kCurrent);
   });
 }
 

@@ -16,7 +16,7 @@ namespace discovery::server {
 /// Holds a follower's reads until it has applied the leader's read index (section 6.4 of the Raft
 /// dissertation). One round serves all reads that arrived before it began. A leader's serving loops use the
 /// same rounds for consistent reads. Threads: the loop's.
-class FollowerReads {
+class ReadRounds {
  public:
   enum class Outcome : std::uint8_t {
     kCurrent,  ///< the local state has every write that was committed before await()
@@ -30,11 +30,11 @@ class FollowerReads {
   static constexpr std::size_t kMaxQueued = 16384;
 
   /// The arguments outlive it.
-  FollowerReads(env::Env& env, RaftLog& log, const Autopilot& autopilot)
+  ReadRounds(env::Env& env, RaftLog& log, const Autopilot& autopilot)
       : env_(env), log_(log), autopilot_(autopilot), timer_(env.make_timer()) {}
-  ~FollowerReads();
-  FollowerReads(const FollowerReads&) = delete;
-  FollowerReads& operator=(const FollowerReads&) = delete;
+  ~ReadRounds();
+  ReadRounds(const ReadRounds&) = delete;
+  ReadRounds& operator=(const ReadRounds&) = delete;
 
   /// False: reads must be forwarded. After a failed round that holds until a probe, which this call may
   /// start, has succeeded.

@@ -1,37 +1,37 @@
-#include "lib/cluster/server/requests/follower_reads.h"
+#include "lib/cluster/server/requests/read_rounds.h"
 
 #include <utility>
 
 namespace discovery::server {
 
-FollowerReads::~FollowerReads() { end_round(Outcome::kStopped); }
+ReadRounds::~ReadRounds() { end_round(Outcome::kStopped); }
 
 /// Consul, at feature level 0, would close the connection.
-bool FollowerReads::leader_serves_read_index() const {
+bool ReadRounds::leader_serves_read_index() const {
   const raft::Core& core = log_.node().core();
   return core.role() == raft::Role::kFollower && autopilot_.feature_level_of(core.leader()) > 0;
 }
 
-bool FollowerReads::has_barrier() const {
+bool ReadRounds::has_barrier() const {
   return log_.node().core().role() == raft::Role::kLeader || leader_serves_read_index();
 }
 
-bool FollowerReads::available() {
+bool ReadRounds::available() {
   if (queued_.size() >= kMaxQueued || !has_barrier()) return false;
   if (lagging_ && env_.clock().monotonic() >= probe_at_) schedule_round();
   return !lagging_;
 }
 
-void FollowerReads::await(Done done) {
+void ReadRounds::await(Done done) {
   queued_.push_back(std::move(done));
   schedule_round();
 }
 
-void FollowerReads::schedule_round() {
+void ReadRounds::schedule_round() {
   if (!std::exchange(busy_, true)) env_.post(lifetime_.guard([this] { begin_round(); }));
 }
 
-void FollowerReads::begin_round() {
+void ReadRounds::begin_round() {
   in_round_.swap(queued_);
   if (!has_barrier()) return end_round(Outcome::kForward);
   timer_->start(kTimeout, [this] { end_round(Outcome::kForward); });
@@ -40,7 +40,7 @@ void FollowerReads::begin_round() {
   });
 }
 
-void FollowerReads::end_round(Outcome outcome) {
+void ReadRounds::end_round(Outcome outcome) {
   ++round_;
   timer_->cancel();
   busy_ = false;
