@@ -26,8 +26,6 @@ constexpr Duration kMaxBacklogDelay = std::chrono::milliseconds(250);
 constexpr int kMaxRefusals = 32;
 constexpr int kMaxBrokenConnections = 2;
 
-Status sender_stopped() { return {Code::kCancelled, "the agent has stopped"}; }
-
 model::Command command_of(model::AgentlessChange change) {
   return model::AgentlessCommand{std::make_shared<const model::AgentlessChange>(std::move(change))};
 }
@@ -48,7 +46,7 @@ ChangeSender::ChangeSender(env::Env& env, server::Server& server, model::Backend
     : env_(env), server_(server), backend_(backend), loops_(loops) {}
 
 void ChangeSender::send(model::AgentlessChange change, Call call, Done done) {
-  if (lifetime_.token().expired()) return done(sender_stopped());
+  if (lifetime_.token().expired()) return done(model::agent_stopped());
   const Duration deadline =
       call.timeout > Duration::zero() ? base::deadline_after(now(), call.timeout) : Duration::max();
   enqueue({std::move(change), std::move(call), std::move(done), deadline, now()});
@@ -57,7 +55,7 @@ void ChangeSender::send(model::AgentlessChange change, Call call, Done done) {
 void ChangeSender::stop() {
   lifetime_.end();
   for (Batch& batch : std::exchange(batches_, {})) {
-    for (Pending& pending : batch.changes) pending.end(sender_stopped());
+    for (Pending& pending : batch.changes) pending.end(model::agent_stopped());
   }
 }
 
@@ -93,7 +91,7 @@ void ChangeSender::on_ticket(Batches::iterator batch, const Result<model::Outcom
   const auto forward_all = [this, batch, ticket] {
     const base::Lifetime::Token life = lifetime_.token();
     for (Pending& pending : take(batch))
-      life.expired() ? pending.end(sender_stopped()) : forward(std::move(pending), ticket);
+      life.expired() ? pending.end(model::agent_stopped()) : forward(std::move(pending), ticket);
   };
   batch->timer->start(std::min((now() - batch->began) / kBacklogFraction, kMaxBacklogDelay),
                       [this, forward_all] { loops_.after_pending_input(lifetime_.guard(forward_all)); });
@@ -119,7 +117,7 @@ void ChangeSender::forward(Pending pending, const model::WriteTicket& ticket) {
   applied.then([this, life = lifetime_.token(),
                 pending = std::move(pending)](const Result<model::Outcome>& reply) mutable {
     if (!life.expired()) return on_reply(std::move(pending), reply);
-    pending.end(reply.ok() && reply->id == kTicketRefused ? sender_stopped() : reply.status());
+    pending.end(reply.ok() && reply->id == kTicketRefused ? model::agent_stopped() : reply.status());
   });
 }
 

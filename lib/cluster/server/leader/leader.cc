@@ -171,18 +171,11 @@ Async<model::Outcome> Leader::guarded(Async<model::Outcome> operation) {
 void Leader::register_self() {
   if (options_.raft_log != nullptr && options_.raft_log->node().replacing())  // it refuses writes meanwhile
     return registering_->start(kRetry, [this] { register_self(); });
-  // A restored node with this name and another ID keeps the name until it fails. Gossip would see to that.
-  const state::Snapshot snapshot = state_.snapshot();
-  const auto* const holder = snapshot.table<state::NodeTable>().find(state::lower(options_.self.node));
-  if (!membership_ && holder != nullptr && !holder->value()->id.empty() &&
-      state::lower(holder->value()->id) != state::lower(options_.self.id)) {
-    model::RegisterCommand failure = options_.self;
-    failure.id = holder->value()->id.str();
-    failure.service.reset();
-    failure.check->status = model::kCritical;
-    failure.skip_node_update = true;
-    propose(std::move(failure)).then([](const Result<model::Outcome>&) {});  // the next one reports
-  }
+  // A restored node may hold this name. With gossip, Membership replaces it.
+  std::optional<model::Command> failure =
+      fail_replaced_node(state_.snapshot(), options_.self.node, options_.self.id, options_.self.datacenter);
+  if (failure && !membership_)
+    propose(*std::move(failure)).then([](const Result<model::Outcome>&) {});  // the next one reports
   propose(options_.self).then([this](const Result<model::Outcome>& outcome) {
     registration_task_.report(outcome.status());
     if (outcome.ok()) return;

@@ -76,6 +76,17 @@ model::Command removal(std::string_view node, const std::string& datacenter) {
   return command;
 }
 
+model::Command node_failure(const model::Node& node, std::string_view name, const std::string& datacenter) {
+  model::RegisterCommand command;
+  command.datacenter = datacenter;
+  command.node = name;
+  command.id = node.id;
+  command.address = node.address;
+  command.check = serf_check(name, false);
+  command.skip_node_update = true;
+  return command;
+}
+
 /// Removing a node ends its sessions. The holder of a session with a TTL trusts its locks until that has
 /// passed, even if it is cut off, so no automatic removal may end such a session early.
 bool has_ttl_session(const state::Snapshot& state, std::string_view node) {
@@ -94,14 +105,7 @@ std::optional<model::Command> settle_forgotten(const state::Snapshot& state, std
   if (name == model::kAgentlessNode) return std::nullopt;  // any service could give its check that ID
   if (!has_ttl_session(state, name)) return removal(name, datacenter);
   if (row.has_status(model::kCritical)) return std::nullopt;
-  model::RegisterCommand command;
-  command.datacenter = datacenter;
-  command.node = name;
-  command.id = row.node->id;
-  command.address = row.node->address;
-  command.check = serf_check(name, false);
-  command.skip_node_update = true;
-  return command;
+  return node_failure(*row.node, name, datacenter);
 }
 
 /// Two live members with one address or ID: gossip has yet to notice that one of them has failed.
@@ -159,6 +163,15 @@ std::optional<raft::Change> outdated_non_voter(const raft::Configuration& cluste
 
 }  // namespace
 
+std::optional<model::Command> fail_replaced_node(const state::Snapshot& state, std::string_view name,
+                                                 std::string_view id, const std::string& datacenter) {
+  const Row row(state, name);
+  if (!row.serf || row.has_status(model::kCritical) || row.node->id.empty() || id.empty() ||
+      base::equal_ignoring_case(row.node->id, id))
+    return std::nullopt;
+  return node_failure(*row.node, name, datacenter);
+}
+
 std::optional<model::Command> settle_member(const state::Snapshot& state, std::string_view name,
                                             const Member* member, const std::string& datacenter) {
   if (member == nullptr) return settle_forgotten(state, name, datacenter);
@@ -183,15 +196,8 @@ std::optional<model::Command> settle_member(const state::Snapshot& state, std::s
     command.skip_node_update = true;
     return command;
   }
-  // Gossip admits one live member per name, so another ID means that the node was replaced. The catalog
-  // releases a name only once its holder has failed.
-  if (row.has_status(model::kPassing) && !row.node->id.empty() && !command.id.empty() &&
-      !base::equal_ignoring_case(row.node->id, command.id)) {
-    command.id = row.node->id;
-    command.check = serf_check(name, false);
-    command.skip_node_update = true;
-    return command;
-  }
+  // Gossip admits one live member per name, so another ID means that the node was replaced.
+  if (auto failure = fail_replaced_node(state, name, command.id, datacenter)) return failure;
   const auto server = gossip::read_server(name, tags);
   if (server) command.service = consul_service(*server, *member);
   const bool same_service = !server || (row.service && row.service->meta == command.service->meta);

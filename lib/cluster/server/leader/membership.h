@@ -32,6 +32,11 @@ namespace discovery::server {
 std::optional<model::Command> settle_member(const state::Snapshot& state, std::string_view name,
                                             const gossip::Member* member, const std::string& datacenter);
 
+/// The catalog releases a node's name only once its holder has failed. Returns the write that fails a
+/// holder of `name` whose ID is not `id`.
+std::optional<model::Command> fail_replaced_node(const state::Snapshot& state, std::string_view name,
+                                                 std::string_view id, const std::string& datacenter);
+
 /// The next step towards the servers that should agree with each other: those who have come get the log, and
 /// those who have left go. Nothing if all is as it should be.
 std::optional<raft::Change> next_change(const raft::Configuration& cluster,
