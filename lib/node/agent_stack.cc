@@ -304,8 +304,8 @@ class WholeAgent final : public AgentStack {
   std::unique_ptr<agentless::AgentlessAgent> make_agentless_agent() {
     if (!cluster_checks_) return nullptr;
     return std::make_unique<agentless::AgentlessAgent>(
-        agentless::AgentlessAgent::Parts{env_, *components_.server, chain_.http(), loops_, *cluster_checks_,
-                                         *agent_, guarded_agent(), config_.acl.conceal});
+        agentless::AgentlessAgent::Parts{env_, *components_.server, chain_.http(), *cluster_checks_, *agent_,
+                                         guarded_agent(), config_.acl.conceal});
   }
 
   Status agentless_health() const {

@@ -19,29 +19,32 @@ def check_half_closed_connection(at):
     expect("the response tells what happened", ("the write was dropped" if is_listed else "200 OK") in response, seen=response)
 
 
-def check_live_pipeline(at):
-    """Only the last write has no request behind it."""
-    for name in "first", "last":
+def check_live_pipeline(at, depth):
+    """Only a write with over 4 KiB of requests behind it may be refused."""
+    names = [f"live{depth}-{number}" for number in range(depth)]
+    for name in names:
         register(at, name)
     with socket.create_connection((at, 8500), timeout=20) as connection:
-        connection.sendall(raw_deregistration("first") + raw_deregistration("last"))
-        responses = ""
-        while "200 OK" not in responses:
-            received = connection.recv(4096).decode()
-            expect("the connection stays open", received != "", seen=responses)
-            responses += received
-    expect("the refusal names its cause", "pipelined" in responses, seen=responses)
-    expect("the remaining instances", {"first", "last"} & set(cluster.call(at, "agent/services")), {"first"})
+        connection.sendall(b"\r\n\r\n".join(map(raw_deregistration, names)) + b"GET /v1/status/leader HTTP/1.0\r\n\r\n")
+        responses = connection.makefile().read().split("HTTP/1.1 ")[1:]
+    refused = {name for name, response in zip(names, responses, strict=True) if "pipelined" in response}
+    expect("the remaining instances", set(names) & set(cluster.call(at, "agent/services")), refused)
+    expect("the refused writes near the end", refused & set(names[-30:]), set())
 
 
 def scenario():
     settings = "-hcl=agentless { enabled = true } limits { http_max_conns_per_client = 0 }"
-    servers = {address: cluster.start_server(address, settings, PATIENT) for address in SERVERS}
+    # With one event loop, a server reads the least while it waits for a ticket.
+    loops = dict(zip(SERVERS, (1, 2, 1), strict=True))
+    servers = {at: cluster.start_server(at, settings, PATIENT, f"-hcl=performance {{ event_loops = {loops[at]} }}")
+               for at in SERVERS}
     for pause, count in (0.5, 12), (2.6, 600):
         check_abandoned_writes(servers, pause=pause, count=count)
-    check_abandoned_pipelines(servers)
+    for follower in set(SERVERS) - {cluster.healthy_leader()}:
+        check_abandoned_pipelines(servers, follower)
     check_half_closed_connection(SERVERS[0])
-    check_live_pipeline(SERVERS[0])
+    for depth in 30, 200:
+        check_live_pipeline(SERVERS[0], depth)
 
 
 if __name__ == "__main__":

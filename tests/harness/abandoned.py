@@ -8,6 +8,8 @@ from .check import expect
 from .cluster import SERVERS, call, healthy_leader, wait_for
 from .network import connect, request
 
+SO_SNDBUFFORCE = 32
+
 
 def register(at, name):
     body = {"Name": "abandoned", "ID": name, "Address": "127.0.1.1", "Check": {"TTL": "1h", "Status": "passing"}}
@@ -16,6 +18,19 @@ def register(at, name):
 
 def raw_deregistration(name):
     return f"PUT /v1/agent/service/deregister/{name} HTTP/1.1\r\nHost: discovery\r\n\r\n".encode()
+
+
+def cancelled_http2_deregistration(name, padding):
+    """The start of a connection with a request, `padding` bytes that the server ignores, and the request's reset."""
+    def frame(kind, flags, stream, payload):
+        return len(payload).to_bytes(3, "big") + bytes([kind, flags]) + stream.to_bytes(4, "big") + payload
+
+    fields = {":method": "PUT", ":scheme": "http", ":authority": "discovery", ":path": f"/v1/agent/service/deregister/{name}"}
+    head = b"".join(b"\0%c%s%c%s" % (len(key), key.encode(), len(value), value.encode()) for key, value in fields.items())
+    cleartext_setting = frame(4, 0, 0, b"\xf0\xd1\0\0\0\1")
+    unknown_frames = frame(0xf0, 0, 0, bytes(16384)) * (padding // 16384)
+    return b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + cleartext_setting + frame(1, 5, 1, head) + unknown_frames + \
+        frame(3, 0, 1, b"\0\0\0\x08")
 
 
 def lost_instances(names, resumed, leader):
@@ -59,14 +74,17 @@ def check_abandoned_writes(servers, *, pause, count, balancer=None):
     expect(f"the instances that are lost after a pause of {pause} s", lost_instances(names, paused, leader), [])
 
 
-def check_abandoned_pipelines(servers):
-    """The server stops reading a long pipeline, so it cannot see the end of that connection."""
+def check_abandoned_pipelines(servers, paused):
+    """Much other input hides the end of an HTTP/1.1 connection, or the reset of an HTTP/2 stream."""
     leader = healthy_leader()
-    paused = next(address for address in SERVERS if address != leader)
     pipelines = [[f"pipelined{depth}-{number}" for number in range(depth)] for depth in (2, 30, 300)]
     names = [name for pipeline in pipelines for name in pipeline]
+    names.append("multiplexed")
+    multiplexed = socket.create_connection((paused, 8500), timeout=20)
+    multiplexed.setsockopt(socket.SOL_SOCKET, SO_SNDBUFFORCE, 16 << 20)
     servers[paused].send_signal(signal.SIGSTOP)
     try:
+        multiplexed.sendall(cancelled_http2_deregistration("multiplexed", 8 << 20))
         for pipeline in pipelines:
             with socket.create_connection((paused, 8500), timeout=20) as connection:
                 connection.sendall(b"".join(map(raw_deregistration, pipeline)))
@@ -74,4 +92,5 @@ def check_abandoned_pipelines(servers):
             register(leader, name)
     finally:
         servers[paused].send_signal(signal.SIGCONT)
-    expect("the instances that abandoned pipelines removed", lost_instances(names, paused, leader), [])
+    with multiplexed:
+        expect("the instances that abandoned pipelines removed", lost_instances(names, paused, leader), [])

@@ -44,7 +44,7 @@ struct AgentlessAgent::Reader {
 
 // --- writes ------------------------------------------------------------------------------------------------
 
-Async<Unit> AgentlessAgent::apply(model::AgentlessChange change, Call call) {
+Async<Unit> AgentlessAgent::apply(model::AgentlessChange change, model::WaitingCall call) {
   if (Status status = complete(change); !status.ok()) return status;
   return Async<Unit>::pending(
       [this, change = std::move(change), call = std::move(call)](Async<Unit>::Callback done) mutable {
@@ -52,7 +52,7 @@ Async<Unit> AgentlessAgent::apply(model::AgentlessChange change, Call call) {
       });
 }
 
-Async<Unit> AgentlessAgent::register_service(model::ServiceSpec spec, Call call) {
+Async<Unit> AgentlessAgent::register_service(model::ServiceSpec spec, model::WaitingCall call) {
   if (parts_.own.has_service(spec.service.id.empty() ? spec.service.name : spec.service.id))
     return parts_.guarded_own.register_service(std::move(spec), std::move(call));
   if (spec.sidecar)
@@ -64,13 +64,13 @@ Async<Unit> AgentlessAgent::register_service(model::ServiceSpec spec, Call call)
   return apply(std::move(change), std::move(call));
 }
 
-Async<Unit> AgentlessAgent::deregister_service(std::string id, Call call) {
+Async<Unit> AgentlessAgent::deregister_service(std::string id, model::WaitingCall call) {
   if (parts_.own.has_service(id))
     return parts_.guarded_own.deregister_service(std::move(id), std::move(call));
   return apply({Request::kDeregisterService, std::move(id)}, std::move(call));
 }
 
-Async<Unit> AgentlessAgent::register_check(model::CheckSpec spec, Call call) {
+Async<Unit> AgentlessAgent::register_check(model::CheckSpec spec, model::WaitingCall call) {
   if (spec.service_id.empty() || parts_.own.has_service(spec.service_id))
     return parts_.guarded_own.register_check(std::move(spec), std::move(call));
   model::AgentlessChange change{Request::kRegisterCheck, spec.service_id};
@@ -78,12 +78,13 @@ Async<Unit> AgentlessAgent::register_check(model::CheckSpec spec, Call call) {
   return apply(std::move(change), std::move(call));
 }
 
-Async<Unit> AgentlessAgent::deregister_check(std::string id, Call call) {
+Async<Unit> AgentlessAgent::deregister_check(std::string id, model::WaitingCall call) {
   if (parts_.own.has_check(id)) return parts_.guarded_own.deregister_check(std::move(id), std::move(call));
   return apply({Request::kDeregisterCheck, std::move(id)}, std::move(call));
 }
 
-Async<Unit> AgentlessAgent::update_check(std::string id, std::string status, std::string output, Call call) {
+Async<Unit> AgentlessAgent::update_check(std::string id, std::string status, std::string output,
+                                         model::WaitingCall call) {
   if (parts_.own.has_check(id))
     return parts_.guarded_own.update_check(std::move(id), std::move(status), std::move(output),
                                            std::move(call));
@@ -95,7 +96,7 @@ Async<Unit> AgentlessAgent::update_check(std::string id, std::string status, std
 }
 
 Async<Unit> AgentlessAgent::set_service_maintenance(std::string id, bool enable, std::string reason,
-                                                    Call call) {
+                                                    model::WaitingCall call) {
   if (parts_.own.has_service(id))
     return parts_.guarded_own.set_service_maintenance(std::move(id), enable, std::move(reason),
                                                       std::move(call));

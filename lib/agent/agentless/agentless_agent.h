@@ -23,29 +23,29 @@ class AgentlessAgent final : public model::LocalAgent {
     env::Env& env;
     server::Server& server;
     model::Backend& backend;  ///< for writes, with the callers' limits
-    env::Loops& loops;
     const ClusterChecks& checks;
     agent::NodeAgent& own;
     model::LocalAgent& guarded_own;  ///< the same with ACLs
     bool conceal = false;
   };
-  explicit AgentlessAgent(Parts parts)
-      : parts_(parts), sender_(parts.env, parts.server, parts.backend, parts.loops) {}
+  explicit AgentlessAgent(Parts parts) : parts_(parts), sender_(parts.env, parts.server, parts.backend) {}
   /// Before the parts are destroyed. Pending reads and unsent writes then fail.
   void stop() {
     lifetime_.end();
     sender_.stop();
   }
 
-  Async<Unit> register_service(model::ServiceSpec spec, Call call) override;
-  Async<Unit> deregister_service(std::string id, Call call) override;
-  Async<Unit> register_check(model::CheckSpec spec, Call call) override;
-  Async<Unit> deregister_check(std::string id, Call call) override;
-  Async<Unit> update_check(std::string id, std::string status, std::string output, Call call) override;
+  Async<Unit> register_service(model::ServiceSpec spec, model::WaitingCall call) override;
+  Async<Unit> deregister_service(std::string id, model::WaitingCall call) override;
+  Async<Unit> register_check(model::CheckSpec spec, model::WaitingCall call) override;
+  Async<Unit> deregister_check(std::string id, model::WaitingCall call) override;
+  Async<Unit> update_check(std::string id, std::string status, std::string output,
+                           model::WaitingCall call) override;
   Async<std::vector<model::AgentService>> services(std::string filter, Call call) override;
   Async<model::AgentService> service(std::string id, std::string hash, Duration wait, Call call) override;
   Async<std::vector<model::CheckPtr>> checks(std::string filter, Call call) override;
-  Async<Unit> set_service_maintenance(std::string id, bool enable, std::string reason, Call call) override;
+  Async<Unit> set_service_maintenance(std::string id, bool enable, std::string reason,
+                                      model::WaitingCall call) override;
   Async<Unit> set_node_maintenance(bool enable, std::string reason, Call call) override;
   Async<model::CheckHistory> check_history(std::string id, Call call) override;
   Async<std::vector<model::ServiceHealth>> service_health_by_id(std::string id, Call call) override;
@@ -59,7 +59,7 @@ class AgentlessAgent final : public model::LocalAgent {
  private:
   struct Reader;
 
-  Async<Unit> apply(model::AgentlessChange change, Call call);
+  Async<Unit> apply(model::AgentlessChange change, model::WaitingCall call);
   /// Calls `look` with a current state and the caller's permissions.
   template <class T>
   Async<T> read(const Call& call, std::function<Async<T>(const Reader&)> look);

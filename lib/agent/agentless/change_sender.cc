@@ -1,6 +1,5 @@
 #include "lib/agent/agentless/change_sender.h"
 
-#include <algorithm>
 #include <chrono>
 #include <iterator>
 #include <string>
@@ -19,10 +18,6 @@ using ChangeVerb = model::AgentlessChange::Verb;
 
 /// Limits the rate of ticket requests.
 constexpr Duration kGatherDelay = std::chrono::milliseconds(1);
-/// A slow attempt may mean that this process was paused, and has a backlog of socket events. It gets this
-/// fraction of the attempt's time to read them.
-constexpr int kBacklogFraction = 8;
-constexpr Duration kMaxBacklogDelay = std::chrono::milliseconds(250);
 constexpr int kMaxRefusals = 32;
 constexpr int kMaxBrokenConnections = 2;
 
@@ -42,10 +37,10 @@ void ChangeSender::Pending::end(const Status& status) {
   done(base::reworded(status, std::move(text)));
 }
 
-ChangeSender::ChangeSender(env::Env& env, server::Server& server, model::Backend& backend, env::Loops& loops)
-    : env_(env), server_(server), backend_(backend), loops_(loops) {}
+ChangeSender::ChangeSender(env::Env& env, server::Server& server, model::Backend& backend)
+    : env_(env), server_(server), backend_(backend) {}
 
-void ChangeSender::send(model::AgentlessChange change, Call call, Done done) {
+void ChangeSender::send(model::AgentlessChange change, model::WaitingCall call, Done done) {
   if (lifetime_.token().expired()) return done(model::agent_stopped());
   const Duration deadline =
       call.timeout > Duration::zero() ? base::deadline_after(now(), call.timeout) : Duration::max();
@@ -57,6 +52,7 @@ void ChangeSender::stop() {
   for (Batch& batch : std::exchange(batches_, {})) {
     for (Pending& pending : batch.changes) pending.end(model::agent_stopped());
   }
+  for (Pending& pending : std::exchange(confirming_, {})) pending.end(model::agent_stopped());
 }
 
 void ChangeSender::enqueue(Pending pending) {
@@ -65,9 +61,8 @@ void ChangeSender::enqueue(Pending pending) {
     batches_.back().timer->start(kGatherDelay,
                                  [this, batch = std::prev(batches_.end())] { request_ticket(batch); });
   }
-  Batch& batch = batches_.back();
-  batch.began = std::min(batch.began, std::exchange(pending.attempt_began, now()));
-  batch.changes.push_back(std::move(pending));
+  pending.attempt_began = now();
+  batches_.back().changes.push_back(std::move(pending));
 }
 
 void ChangeSender::request_ticket(Batches::iterator batch) {
@@ -79,39 +74,44 @@ void ChangeSender::request_ticket(Batches::iterator batch) {
 void ChangeSender::on_ticket(Batches::iterator batch, const Result<model::Outcome>& reply) {
   model::WriteTicket ticket;
   const Status status = reply.ok() ? codec::from_msgpack(reply->id.view(), ticket) : reply.status();
-  if (!status.ok()) {
-    const base::Lifetime::Token life = lifetime_.token();
-    for (Pending& pending : take(batch)) {
-      const bool retries = !life.expired() && status.code() == Code::kUnknownOutcome &&
-                           pending.broken_connections++ < kMaxBrokenConnections;
-      retries ? enqueue(std::move(pending)) : pending.end(status);
-    }
-    return;
-  }
-  const auto forward_all = [this, batch, ticket] {
-    const base::Lifetime::Token life = lifetime_.token();
-    for (Pending& pending : take(batch))
-      life.expired() ? pending.end(model::agent_stopped()) : forward(std::move(pending), ticket);
-  };
-  batch->timer->start(std::min((now() - batch->began) / kBacklogFraction, kMaxBacklogDelay),
-                      [this, forward_all] { loops_.after_pending_input(lifetime_.guard(forward_all)); });
-}
-
-std::vector<ChangeSender::Pending> ChangeSender::take(Batches::iterator batch) {
   std::vector<Pending> changes = std::move(batch->changes);
   batches_.erase(batch);
-  return changes;
+  const base::Lifetime::Token life = lifetime_.token();
+  for (Pending& pending : changes) {
+    if (life.expired()) {
+      pending.end(model::agent_stopped());
+    } else if (status.ok()) {
+      pending.change.ticket = ticket;
+      confirm_caller(std::move(pending));
+    } else if (status.code() == Code::kUnknownOutcome &&
+               pending.broken_connections++ < kMaxBrokenConnections) {
+      enqueue(std::move(pending));
+    } else {
+      pending.end(status);
+    }
+  }
 }
 
-void ChangeSender::forward(Pending pending, const model::WriteTicket& ticket) {
+void ChangeSender::confirm_caller(Pending pending) {
+  const auto confirm = pending.call.confirm_caller;  // a copy, because the reply may come at once
+  if (!confirm) return forward(std::move(pending), true);
+  const auto place = confirming_.insert(confirming_.end(), std::move(pending));
+  confirm(lifetime_.guard([this, place](bool is_waiting) {
+    Pending confirmed = std::move(*place);
+    confirming_.erase(place);
+    forward(std::move(confirmed), is_waiting);
+  }));
+}
+
+void ChangeSender::forward(Pending pending, bool is_caller_waiting) {
   // Not kCancelled, so that a client that has only closed its sending side gets this response.
-  if (pending.call.stop.stop_requested()) {
-    return pending.end({Code::kUnavailable,
-                        "the caller stopped waiting or pipelined another request, so the write was dropped"});
+  if (!is_caller_waiting || pending.call.stop.stop_requested()) {
+    return pending.end(
+        {Code::kUnavailable,
+         "the caller stopped waiting or pipelined too many requests, so the write was dropped"});
   }
   if (now() >= pending.deadline) return pending.end({Code::kDeadlineExceeded, "the write timed out unsent"});
-  pending.change.ticket = ticket;
-  Call call = pending.call;
+  Call call = static_cast<const Call&>(pending.call);
   call.stop = {};  // the ticket protects it from here on
   Async<model::Outcome> applied = backend_.apply(command_of(pending.change), std::move(call));
   applied.then([this, life = lifetime_.token(),

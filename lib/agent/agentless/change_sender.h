@@ -6,7 +6,8 @@
 
 #include "lib/cluster/server/server.h"
 #include "lib/foundation/base/lifetime.h"
-#include "lib/foundation/env/loops.h"
+#include "lib/foundation/env/env.h"
+#include "lib/model/agent/local_agent.h"
 #include "lib/model/catalog/agentless.h"
 
 namespace discovery::agentless {
@@ -17,18 +18,19 @@ class ChangeSender {
  public:
   using Done = Async<Unit>::Callback;
 
-  /// All are valid until stop(). `backend` applies the callers' limits; `loops` serve their connections.
-  ChangeSender(env::Env& env, server::Server& server, model::Backend& backend, env::Loops& loops);
+  /// All are valid until stop(). `backend` applies the callers' limits.
+  ChangeSender(env::Env& env, server::Server& server, model::Backend& backend);
 
-  /// A caller is gone once `call.stop` is requested or `call.timeout` has passed.
-  void send(model::AgentlessChange change, Call call, Done done);
+  /// A caller is gone once `call.stop` is requested, `call.timeout` has passed, or `call.confirm_caller` says
+  /// so.
+  void send(model::AgentlessChange change, model::WaitingCall call, Done done);
   /// Fails the changes that it has not sent, and all later ones.
   void stop();
 
  private:
   struct Pending {
     model::AgentlessChange change;
-    Call call;
+    model::WaitingCall call;
     Done done;
     Duration deadline;
     Duration attempt_began;
@@ -41,23 +43,22 @@ class ChangeSender {
   struct Batch {
     std::unique_ptr<env::Timer> timer;
     std::vector<Pending> changes{};
-    Duration began = Duration::max();  ///< its oldest change's previous attempt or arrival
   };
   using Batches = std::list<Batch>;
 
   void enqueue(Pending pending);
   void request_ticket(Batches::iterator batch);
   void on_ticket(Batches::iterator batch, const Result<model::Outcome>& reply);
-  std::vector<Pending> take(Batches::iterator batch);
-  void forward(Pending pending, const model::WriteTicket& ticket);
+  void confirm_caller(Pending pending);
+  void forward(Pending pending, bool is_caller_waiting);
   void on_reply(Pending pending, const Result<model::Outcome>& reply);
   Duration now() const { return env_.clock().monotonic(); }
 
   env::Env& env_;
   server::Server& server_;
   model::Backend& backend_;
-  env::Loops& loops_;
   Batches batches_;
+  std::list<Pending> confirming_;
   bool is_gathering_ = false;  ///< the last batch has not requested its ticket
   base::Lifetime lifetime_;
 };

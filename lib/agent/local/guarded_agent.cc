@@ -192,7 +192,7 @@ Status GuardedAgent::may_use_check(const Identity& who, Access wanted, const std
                                      : who.require(Resource::kService, wanted, check->service_name);
 }
 
-Async<Unit> GuardedAgent::register_service(model::ServiceSpec spec, Call call) {
+Async<Unit> GuardedAgent::register_service(model::ServiceSpec spec, model::WaitingCall call) {
   if (spec.token.empty()) spec.token = call.token;  // the catalog is told in the caller's name
   std::vector<Requirement> requirements;
   const auto require = [&](const std::shared_ptr<model::ServiceSpec>& service) {
@@ -213,7 +213,7 @@ Async<Unit> GuardedAgent::register_service(model::ServiceSpec spec, Call call) {
                    [this, service, call] { return agent_.register_service(std::move(*service), call); });
 }
 
-Async<Unit> GuardedAgent::deregister_service(std::string id, Call call) {
+Async<Unit> GuardedAgent::deregister_service(std::string id, model::WaitingCall call) {
   const auto permit = [this, id](const Identity& who) {
     return may_use_service(who, Access::kWrite, id, unknown_service);
   };
@@ -221,7 +221,7 @@ Async<Unit> GuardedAgent::deregister_service(std::string id, Call call) {
                    [this, id, call] { return agent_.deregister_service(id, call); });
 }
 
-Async<Unit> GuardedAgent::register_check(model::CheckSpec spec, Call call) {
+Async<Unit> GuardedAgent::register_check(model::CheckSpec spec, model::WaitingCall call) {
   if (spec.token.empty()) spec.token = call.token;
   const std::string id = spec.id.empty() ? spec.name : spec.id;
   const auto moves = [this, id, service = spec.service_id] { return moves_check(agent_, id, service); };
@@ -235,7 +235,7 @@ Async<Unit> GuardedAgent::register_check(model::CheckSpec spec, Call call) {
                    [this, spec = std::move(spec), call] { return agent_.register_check(spec, call); });
 }
 
-Async<Unit> GuardedAgent::deregister_check(std::string id, Call call) {
+Async<Unit> GuardedAgent::deregister_check(std::string id, model::WaitingCall call) {
   const auto permit = [this, id](const Identity& who) { return may_use_check(who, Access::kWrite, id); };
   // Anybody may name an absent check, and must not hold up the queue by that.
   const auto exists = [this, id] {
@@ -247,7 +247,8 @@ Async<Unit> GuardedAgent::deregister_check(std::string id, Call call) {
 }
 
 /// It does not wait for other writes, because the check's TTL could expire meanwhile.
-Async<Unit> GuardedAgent::update_check(std::string id, std::string status, std::string output, Call call) {
+Async<Unit> GuardedAgent::update_check(std::string id, std::string status, std::string output,
+                                       model::WaitingCall call) {
   return as_caller<Unit>(callers_, call,
                          [this, id, status, output, call](const Identity& who) -> Async<Unit> {
                            const Status may = may_use_check(who, Access::kWrite, id);
@@ -290,7 +291,7 @@ Async<std::vector<model::CheckPtr>> GuardedAgent::checks(std::string filter, Cal
 }
 
 Async<Unit> GuardedAgent::set_service_maintenance(std::string id, bool enable, std::string reason,
-                                                  Call call) {
+                                                  model::WaitingCall call) {
   const auto permit = [this, id](const Identity& who) {
     return may_use_service(who, Access::kWrite, id, unknown_service);
   };

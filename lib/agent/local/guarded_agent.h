@@ -34,15 +34,17 @@ class GuardedAgent final : public model::LocalAgent {
   /// are answered for as if they were absent.
   GuardedAgent(NodeAgent& agent, Callers callers, std::string node, bool conceal);
 
-  Async<Unit> register_service(model::ServiceSpec spec, Call call) override;
-  Async<Unit> deregister_service(std::string id, Call call) override;
-  Async<Unit> register_check(model::CheckSpec spec, Call call) override;
-  Async<Unit> deregister_check(std::string id, Call call) override;
-  Async<Unit> update_check(std::string id, std::string status, std::string output, Call call) override;
+  Async<Unit> register_service(model::ServiceSpec spec, model::WaitingCall call) override;
+  Async<Unit> deregister_service(std::string id, model::WaitingCall call) override;
+  Async<Unit> register_check(model::CheckSpec spec, model::WaitingCall call) override;
+  Async<Unit> deregister_check(std::string id, model::WaitingCall call) override;
+  Async<Unit> update_check(std::string id, std::string status, std::string output,
+                           model::WaitingCall call) override;
   Async<std::vector<model::AgentService>> services(std::string filter, Call call) override;
   Async<model::AgentService> service(std::string id, std::string hash, Duration wait, Call call) override;
   Async<std::vector<model::CheckPtr>> checks(std::string filter, Call call) override;
-  Async<Unit> set_service_maintenance(std::string id, bool enable, std::string reason, Call call) override;
+  Async<Unit> set_service_maintenance(std::string id, bool enable, std::string reason,
+                                      model::WaitingCall call) override;
   Async<Unit> set_node_maintenance(bool enable, std::string reason, Call call) override;
   Async<model::CheckHistory> check_history(std::string id, Call call) override;
   Async<std::vector<model::ServiceHealth>> service_health_by_id(std::string id, Call call) override;

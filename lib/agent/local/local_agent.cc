@@ -155,7 +155,7 @@ void NodeAgent::reconfigure(const Reloadable& fresh) {
   after_change(state_.node_changed());
 }
 
-Async<Unit> NodeAgent::register_service(model::ServiceSpec spec, Call) {
+Async<Unit> NodeAgent::register_service(model::ServiceSpec spec, model::WaitingCall) {
   std::string proxy_id = proxy_id_in(spec);
   auto work = [this, spec = std::move(spec)]() mutable -> Result<SyncUnit*> {
     const auto sidecar = check_and_complete(spec);
@@ -250,7 +250,7 @@ bool NodeAgent::note_moves(std::span<const model::CheckSpec> checks, std::string
   return any;
 }
 
-Async<Unit> NodeAgent::deregister_service(std::string id, Call) {
+Async<Unit> NodeAgent::deregister_service(std::string id, model::WaitingCall) {
   return change([this, id = std::move(id)] {
     const bool had_file = store_ && store_->erase_service(id);  // perhaps only its file is left
     SyncUnit* const unit = state_.deregister_service(id);
@@ -258,7 +258,7 @@ Async<Unit> NodeAgent::deregister_service(std::string id, Call) {
   });
 }
 
-Async<Unit> NodeAgent::register_check(model::CheckSpec spec, Call) {
+Async<Unit> NodeAgent::register_check(model::CheckSpec spec, model::WaitingCall) {
   return change([this, spec = std::move(spec)]() mutable -> Result<SyncUnit*> {
     const Status status = state_.complete(spec);
     if (status.ok() || status.code() == Code::kNotFound) {  // what may not run is said first
@@ -270,7 +270,7 @@ Async<Unit> NodeAgent::register_check(model::CheckSpec spec, Call) {
   });
 }
 
-Async<Unit> NodeAgent::deregister_check(std::string id, Call) {
+Async<Unit> NodeAgent::deregister_check(std::string id, model::WaitingCall) {
   return change([this, id = std::move(id)] {
     const bool had_file = store_ && !state_.checks().contains(id) && store_->erase_check(id, {});
     SyncUnit* const unit = state_.deregister_check(id);
@@ -278,7 +278,8 @@ Async<Unit> NodeAgent::deregister_check(std::string id, Call) {
   });
 }
 
-Async<Unit> NodeAgent::update_check(std::string id, std::string status, std::string output, Call) {
+Async<Unit> NodeAgent::update_check(std::string id, std::string status, std::string output,
+                                    model::WaitingCall) {
   return on_loop<Unit>([this, id = std::move(id), status = std::move(status),
                         output = std::move(output)](Async<Unit>::Callback done) mutable {
     const auto found = state_.checks().find(id);
@@ -301,7 +302,8 @@ Result<SyncUnit*> NodeAgent::switch_maintenance(const std::string& id, bool enab
   return unit;
 }
 
-Async<Unit> NodeAgent::set_service_maintenance(std::string id, bool enable, std::string reason, Call call) {
+Async<Unit> NodeAgent::set_service_maintenance(std::string id, bool enable, std::string reason,
+                                               model::WaitingCall call) {
   return change([this, id = std::move(id), enable, reason = std::move(reason),
                  token = std::move(call.token)]() -> Result<SyncUnit*> {
     if (id.empty()) return invalid_argument("Missing service ID");

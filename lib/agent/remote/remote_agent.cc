@@ -324,31 +324,32 @@ Async<T> RemoteAgent::on_loop(Work work) {
       });
 }
 
-Async<Unit> RemoteAgent::register_service(model::ServiceSpec spec, Call call) {
+Async<Unit> RemoteAgent::register_service(model::ServiceSpec spec, model::WaitingCall call) {
   return on_loop<Unit>([spec = std::move(spec), call = std::move(call)](Impl& impl, auto done) mutable {
     impl.register_service(std::move(spec), call, std::move(done));
   });
 }
 
-Async<Unit> RemoteAgent::deregister_service(std::string id, Call call) {
+Async<Unit> RemoteAgent::deregister_service(std::string id, model::WaitingCall call) {
   return on_loop<Unit>([id = std::move(id), call = std::move(call)](Impl& impl, auto done) {
     impl.deregister(true, id, call, std::move(done));
   });
 }
 
-Async<Unit> RemoteAgent::register_check(model::CheckSpec spec, Call call) {
+Async<Unit> RemoteAgent::register_check(model::CheckSpec spec, model::WaitingCall call) {
   return on_loop<Unit>([spec = std::move(spec), call = std::move(call)](Impl& impl, auto done) mutable {
     impl.change(register_request(spec), call, std::move(done));
   });
 }
 
-Async<Unit> RemoteAgent::deregister_check(std::string id, Call call) {
+Async<Unit> RemoteAgent::deregister_check(std::string id, model::WaitingCall call) {
   return on_loop<Unit>([id = std::move(id), call = std::move(call)](Impl& impl, auto done) {
     impl.deregister(false, id, call, std::move(done));
   });
 }
 
-Async<Unit> RemoteAgent::update_check(std::string id, std::string status, std::string output, Call call) {
+Async<Unit> RemoteAgent::update_check(std::string id, std::string status, std::string output,
+                                      model::WaitingCall call) {
   return on_loop<Unit>(
       [id = std::move(id), status = std::move(status), output = std::move(output), call = std::move(call)](
           Impl& impl, auto done) mutable { impl.update_check(id, status, output, call, std::move(done)); });
@@ -378,7 +379,8 @@ Async<std::vector<model::CheckPtr>> RemoteAgent::checks(std::string filter, Call
   });
 }
 
-Async<Unit> RemoteAgent::set_service_maintenance(std::string id, bool enable, std::string reason, Call call) {
+Async<Unit> RemoteAgent::set_service_maintenance(std::string id, bool enable, std::string reason,
+                                                 model::WaitingCall call) {
   return on_loop<Unit>(
       [id = std::move(id), enable, reason = std::move(reason), call = std::move(call)](
           Impl& impl, auto done) { impl.set_maintenance(id, enable, reason, call, std::move(done)); });

@@ -47,6 +47,13 @@ class Connection final : public Outgoing {
     read_when_ready(socket_, buffer, ReadHandler{self()});
   }
 
+  bool has_pending_input() {
+    char next = 0;
+    asio::error_code error;
+    socket_.receive(asio::buffer(&next, 1), asio::socket_base::message_peek, error);
+    return error != asio::error::would_block;
+  }
+
   void write(std::span<const std::string_view> pieces, Stream::WriteDone done) {
     assert(!write_done_ && "a write is already in progress");
     assert(pieces.size() <= Stream::kMaxPieces);
@@ -267,6 +274,7 @@ class AsioStream final : public Stream {
   void shutdown_send() override { connection_->shutdown_send(); }
   void close() override { connection_->close(); }
   const Endpoint& remote() const override { return connection_->remote(); }
+  bool has_pending_input() override { return connection_->has_pending_input(); }
   DetachedSocket detach() { return {connection_->take_socket(), family_, remote()}; }
 
  private:

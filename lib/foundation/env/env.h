@@ -69,6 +69,9 @@ class Stream {
   /// Ends both directions; pending callbacks get kCancelled.
   virtual void close() = 0;
   virtual const Endpoint& remote() const = 0;
+  /// Whether the socket holds bytes that no read has taken, or the peer's end. The default is for streams
+  /// that have no socket on this thread.
+  virtual bool has_pending_input() { return false; }
 
   static constexpr std::size_t kMaxPieces = 4;
 };

@@ -17,15 +17,6 @@ namespace {
 
 constexpr Duration kLoopRetryInterval = std::chrono::seconds(10);
 
-/// A connection needs a poll for each buffer of input, and for each layer that reports its end.
-constexpr int kPollsForPendingInput = 16;
-
-/// A loop polls its sockets between a task and one that the task posts.
-void after_polls(Env& env, int polls, Loop::Task done) {
-  if (polls == 0) return done();
-  env.post([&env, polls, done = std::move(done)]() mutable { after_polls(env, polls - 1, std::move(done)); });
-}
-
 class SeatedStream final : public Stream {
  public:
   SeatedStream(std::unique_ptr<Stream> stream, Dealer::Seat seat)
@@ -40,6 +31,7 @@ class SeatedStream final : public Stream {
   void shutdown_send() override { stream_->shutdown_send(); }
   void close() override { stream_->close(); }
   const Endpoint& remote() const override { return stream_->remote(); }
+  bool has_pending_input() override { return stream_->has_pending_input(); }
 
  private:
   const std::unique_ptr<Stream> stream_;
@@ -115,27 +107,6 @@ Loop* Loops::start_another() {
   Loop& loop = *started_.back();
   if (setup_) loop.run_and_wait([&] { setup_(loop); });
   return &loop;
-}
-
-void Loops::after_pending_input(Loop::Task done) {
-  struct Barrier {
-    std::size_t loops_left;
-    Loop::Task done;
-  };
-  const auto barrier = std::make_shared<Barrier>(Barrier{started_.size(), std::move(done)});
-  for (const auto& loop : started_) {
-    Loop::Task arrive = [barrier] {
-      if (--barrier->loops_left == 0) barrier->done();
-    };
-    if (!loop->is_main()) {
-      arrive = [to_main = loop->outbound_, on_main = std::move(arrive)]() mutable {
-        to_main->send(std::move(on_main));
-      };
-    }
-    loop->send([&env = loop->env(), arrive = std::move(arrive)]() mutable {
-      after_polls(env, kPollsForPendingInput, std::move(arrive));
-    });
-  }
 }
 
 void Loops::stop() {

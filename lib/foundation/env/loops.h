@@ -73,10 +73,6 @@ class Loops {
   std::size_t count() const { return count_; }
   /// Calls `setup` for the main loop now, and by Loop::run_and_wait() for each loop that starts later.
   void set_up_each(std::function<void(Loop&)> setup);
-  /// Calls `done` once every loop has polled its sockets several times, and the main loop has run what the
-  /// others sent it meanwhile. Unless a loop has a long backlog, connections that were closed before this
-  /// call have then been reported. `done` may run after stop(), or never.
-  void after_pending_input(Loop::Task done);
   /// Joins the threads and drops the tasks between loops. From then on everything belongs to the caller.
   void stop();
 

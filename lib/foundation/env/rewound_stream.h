@@ -29,6 +29,7 @@ class RewoundStream final : public Stream {
   void shutdown_send() override { below_->shutdown_send(); }
   void close() override { below_->close(); }
   const Endpoint& remote() const override { return below_->remote(); }
+  bool has_pending_input() override { return !unread_.empty() || below_->has_pending_input(); }
 
  private:
   Env& env_;

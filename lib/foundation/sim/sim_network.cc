@@ -37,6 +37,10 @@ class SimPipe final : public std::enable_shared_from_this<SimPipe> {
   /// The stream is gone: its side is closed and calls nobody.
   void abandon(std::size_t side);
   const Endpoint& remote(std::size_t side) const { return sides_[side].remote; }
+  bool has_pending_input(std::size_t side) const {
+    const Side& self = sides_[side];
+    return !self.broken.ok() || !self.inbox.empty() || self.ended;
+  }
 
   bool connects(const SimEnv& a, const SimEnv& b) const;
   /// Both sides find the connection broken.
@@ -122,6 +126,7 @@ class SimStream final : public Stream {
   void shutdown_send() override { pipe_->shutdown_send(side_); }
   void close() override { pipe_->close(side_); }
   const Endpoint& remote() const override { return pipe_->remote(side_); }
+  bool has_pending_input() override { return pipe_->has_pending_input(side_); }
 
  private:
   const std::shared_ptr<SimPipe> pipe_;

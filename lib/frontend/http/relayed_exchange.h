@@ -35,9 +35,9 @@ class RelayedExchange : public http1::Exchange {
   void on_disconnect(UniqueFunction<void()> callback) override {
     stream_ ? stream_->on_disconnect(std::move(callback)) : responder_.on_disconnect(std::move(callback));
   }
-  void treat_pipelining_as_disconnect() override { responder_.treat_pipelining_as_disconnect(); }
   void read_body(http1::BodyCallback done) override { responder_.read_body(std::move(done)); }
   bool disconnected() const noexcept override { return responder_.disconnected(); }
+  void confirm_client(http1::ClientCallback done) override { responder_.confirm_client(std::move(done)); }
   bool on_connection_end(std::weak_ptr<http1::EndListener> listener) override {
     return responder_.on_connection_end(std::move(listener));
   }

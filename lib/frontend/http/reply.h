@@ -50,8 +50,8 @@ class Reply {
   /// Calls `callback` on the loop if the client goes before the answer. Threads: the loop's.
   void on_disconnect(UniqueFunction<void()> callback) { responder_.on_disconnect(std::move(callback)); }
 
-  /// As http1::Responder::treat_pipelining_as_disconnect().
-  void treat_pipelining_as_disconnect() { responder_.treat_pipelining_as_disconnect(); }
+  /// As http1::Responder::confirm_client().
+  void confirm_client(http1::ClientCallback done) { responder_.confirm_client(std::move(done)); }
 
   /// As http1::Responder::read_body().
   void read_body(http1::BodyCallback done) { responder_.read_body(std::move(done)); }

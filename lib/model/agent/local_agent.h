@@ -1,10 +1,12 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include <discovery/async.h>
@@ -92,6 +94,18 @@ struct AgentSelf {
   bool agentless = false;      ///< services that register here belong to the cluster
 };
 
+/// The options of a write whose caller may leave without the agent noticing at once.
+struct WaitingCall : Call {
+  using Confirmed = UniqueFunction<void(bool is_waiting)>;
+
+  WaitingCall() = default;
+  WaitingCall(Call call) : Call(std::move(call)) {}
+
+  /// Finds out whether the caller still waits, possibly at once. Null if `stop` is enough. One call at a
+  /// time. Threads: the loop's.
+  std::function<void(Confirmed)> confirm_caller;
+};
+
 /// What belongs to this agent and is not replicated state: its own services and checks, who it is. The
 /// catalog follows it: changes are pushed through Backend at once.
 ///
@@ -102,22 +116,23 @@ class LocalAgent {
   virtual ~LocalAgent() = default;
 
   /// Registers a service, or replaces the one with its id. kInvalidArgument with Consul's text.
-  virtual Async<Unit> register_service(ServiceSpec spec, Call call) = 0;
+  virtual Async<Unit> register_service(ServiceSpec spec, WaitingCall call) = 0;
   /// Registers several: all become visible together, or none is registered. Here, for agents that know no
   /// better: one after another, and the first that fails takes those before it back. Errors as
   /// register_service().
   virtual Async<Unit> register_services(std::vector<ServiceSpec> specs, Call call);
   /// Removes a service with its checks. kNotFound with Consul's text; a remote agent takes it for done, since
   /// its request may have come before.
-  virtual Async<Unit> deregister_service(std::string id, Call call) = 0;
+  virtual Async<Unit> deregister_service(std::string id, WaitingCall call) = 0;
   /// Adds a check to the node (service_id empty) or to one of its services.
   /// kInvalidArgument; kNotFound with Consul's text if the service is not known.
-  virtual Async<Unit> register_check(CheckSpec spec, Call call) = 0;
+  virtual Async<Unit> register_check(CheckSpec spec, WaitingCall call) = 0;
   /// Removes a check. Errors as deregister_service().
-  virtual Async<Unit> deregister_check(std::string id, Call call) = 0;
+  virtual Async<Unit> deregister_check(std::string id, WaitingCall call) = 0;
   /// Reports on a TTL check. `status` is "passing", "warning" or "critical". kNotFound, and
   /// kFailedPrecondition for a check of another kind, with Consul's text.
-  virtual Async<Unit> update_check(std::string id, std::string status, std::string output, Call call) = 0;
+  virtual Async<Unit> update_check(std::string id, std::string status, std::string output,
+                                   WaitingCall call) = 0;
 
   /// All own services, by id. kInvalidArgument for a bad filter.
   virtual Async<std::vector<AgentService>> services(std::string filter, Call call) = 0;
@@ -128,7 +143,8 @@ class LocalAgent {
   virtual Async<std::vector<CheckPtr>> checks(std::string filter, Call call) = 0;
 
   /// Takes a service out of service, or lets it back. kNotFound with Consul's text.
-  virtual Async<Unit> set_service_maintenance(std::string id, bool enable, std::string reason, Call call) = 0;
+  virtual Async<Unit> set_service_maintenance(std::string id, bool enable, std::string reason,
+                                              WaitingCall call) = 0;
   /// The same for the node with all that is on it.
   virtual Async<Unit> set_node_maintenance(bool enable, std::string reason, Call call) = 0;
   /// What has become of a check, and what happens next. kNotFound.

@@ -172,7 +172,7 @@ void Connection::on_read(const Result<std::size_t>& result) {
     case Phase::kStreaming:
       // The client has sent on. What it sends is kept for later, up to a bound.
       if (in_.size() < BufferPool::kSize) read();
-      return report_pipelining();
+      return;
     case Phase::kAnswering:
     case Phase::kLingering:
       return;

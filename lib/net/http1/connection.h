@@ -40,8 +40,8 @@ class Connection final : public Exchange, public Supervised {
   void finish() override;
   void abandon() noexcept override;
   void on_disconnect(UniqueFunction<void()> callback) override;
-  void treat_pipelining_as_disconnect() override;
   bool disconnected() const noexcept override { return client_gone_; }
+  void confirm_client(ClientCallback done) override;
   bool on_connection_end(std::weak_ptr<EndListener> listener) override;
   void read_body(BodyCallback done) override;
 
@@ -112,7 +112,7 @@ class Connection final : public Exchange, public Supervised {
   void hand_over(Successor successor);
   void report_end();
   void report_disconnect();
-  void report_pipelining();
+  void report_client();
   void call_later(void (Connection::*what)());
   const base::Lifetime& lifetime();
   void wait_for(Wait what);
@@ -137,8 +137,6 @@ class Connection final : public Exchange, public Supervised {
   bool chunked_ = false;        // the stream's pieces become chunks
   bool piece_waits_ = false;    // for the write that is under way
   bool end_waits_ = false;      // likewise
-  /// See treat_pipelining_as_disconnect().
-  bool reports_pipelining_ = false;
 
   ReadBuffer in_;
   HeadScanner scanner_;
@@ -153,6 +151,7 @@ class Connection final : public Exchange, public Supervised {
   Body piece_;
   UniqueFunction<void(Status)> piece_done_;
   UniqueFunction<void()> on_disconnect_;
+  ClientCallback on_confirmed_;
   EndListeners end_listeners_;
   std::optional<base::Lifetime> lifetime_;  // created on demand, since it allocates
   std::array<char, 496> watch_;             // most requests fit

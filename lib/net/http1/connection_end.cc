@@ -17,7 +17,7 @@ Status client_is_gone() { return {Code::kUnavailable, "the client has disconnect
 bool Connection::end_waiting() {
   responder_out_ = false;
   on_disconnect_ = nullptr;
-  reports_pipelining_ = false;
+  on_confirmed_ = nullptr;
   piece_done_ = nullptr;
   if (streamed_) (void)streamed_->upload.take_reader();
   end_anonymous();
@@ -90,6 +90,7 @@ void Connection::detach() {
   client_gone_ = true;
   // These may own the Responder, and so delete this when they go out of scope.
   const auto on_disconnect = std::exchange(on_disconnect_, nullptr);
+  const auto on_confirmed = std::exchange(on_confirmed_, nullptr);
   const auto piece_done = std::exchange(piece_done_, nullptr);
   const BodyCallback reader = streamed_ ? streamed_->upload.take_reader() : nullptr;
   if (!responder_out_) delete this;
@@ -118,14 +119,18 @@ void Connection::on_disconnect(UniqueFunction<void()> callback) {
   if (client_gone_) call_later(&Connection::report_disconnect);
 }
 
-void Connection::treat_pipelining_as_disconnect() {
-  reports_pipelining_ = true;
-  if (!in_.empty()) call_later(&Connection::report_pipelining);  // the buffer may still hold this request
+void Connection::confirm_client(ClientCallback done) {
+  on_confirmed_ = std::move(done);
+  call_later(&Connection::report_client);
 }
 
-void Connection::report_pipelining() {
-  constexpr std::size_t kEmptyLine = 2;  // some clients send one after a body
-  if (reports_pipelining_ && in_.size() > kEmptyLine) report_disconnect();
+/// Reading stops at a full buffer. The end of the connection may then still be at the client.
+void Connection::report_client() {
+  if (!on_confirmed_) return;
+  const bool is_watched = stream_ && reading_ && !client_gone_;
+  // TLS may consume input without completing the read, so on_read() cannot continue this.
+  if (is_watched && stream_->has_pending_input()) return call_later(&Connection::report_client);
+  std::exchange(on_confirmed_, nullptr)(is_watched);
 }
 
 bool Connection::on_connection_end(std::weak_ptr<EndListener> listener) {

@@ -31,6 +31,8 @@ class EndListener {
 
 /// Receives a piece of a request's body.
 using BodyCallback = UniqueFunction<void(Result<std::string>)>;
+/// Learns whether a client still waits for its response.
+using ClientCallback = UniqueFunction<void(bool is_waiting)>;
 
 /// Where the answer to one request goes: the server's connection, or a test. Not called by handlers, who hold
 /// a Responder. Its user ends it by exactly one of send(), finish(), abandon(), and does not touch it after
@@ -45,9 +47,9 @@ class Exchange {
   /// Nobody will answer.
   virtual void abandon() noexcept = 0;
   virtual void on_disconnect(UniqueFunction<void()> callback) = 0;
-  /// The default is for exchanges that cannot have pipelined requests.
-  virtual void treat_pipelining_as_disconnect() {}
   virtual bool disconnected() const noexcept = 0;
+  /// The default is for exchanges without a connection.
+  virtual void confirm_client(ClientCallback done) { done(!disconnected()); }
   virtual bool on_connection_end(std::weak_ptr<EndListener> listener) = 0;
   /// The default is for exchanges whose requests are always complete.
   virtual void read_body(BodyCallback done) { done(std::string()); }
@@ -115,10 +117,6 @@ class Responder {
   /// one.
   void on_disconnect(UniqueFunction<void()> callback) { exchange_->on_disconnect(std::move(callback)); }
 
-  /// Also calls that callback if the client pipelines a request behind this one. A connection stops reading
-  /// such requests, so they can hide its end. The response is still sent. REQUIRES: after on_disconnect().
-  void treat_pipelining_as_disconnect() { exchange_->treat_pipelining_as_disconnect(); }
-
   /// Tells `listener`, as long as somebody else holds it, when the client ends the connection, which may be
   /// long after the answer; soon, if it has gone already. A connection with a listener may be idle as long as
   /// it likes. When the server itself ends, nobody is told. False if there are too many for one connection,
@@ -134,6 +132,11 @@ class Responder {
 
   /// Whether the client has gone.
   bool disconnected() const noexcept { return exchange_->disconnected(); }
+
+  /// Tells `done`, possibly at once, whether the client still waits. Unlike disconnected(), it first
+  /// processes the input that precedes this call. False also if too many pipelined requests prevent that. One
+  /// call at a time. Answering drops `done`.
+  void confirm_client(ClientCallback done) { exchange_->confirm_client(std::move(done)); }
 
  private:
   Exchange* exchange_;

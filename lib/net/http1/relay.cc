@@ -37,6 +37,7 @@ class Relay::RelayedExchange final : public Exchange, public std::enable_shared_
     const auto self = shared_from_this();
     link_.unlink();
     std::exchange(on_disconnect_, nullptr);
+    std::exchange(on_confirmed_, nullptr);
     std::exchange(on_written_, nullptr);
     std::exchange(on_body_, nullptr);
   }
@@ -96,10 +97,17 @@ class Relay::RelayedExchange final : public Exchange, public std::enable_shared_
       if (const auto self = weak.lock()) self->report_disconnect();
     });
   }
-  void treat_pipelining_as_disconnect() override {
-    to_serving_loop([this] { responder_->treat_pipelining_as_disconnect(); });
-  }
   bool disconnected() const noexcept override { return disconnected_; }
+  void confirm_client(ClientCallback done) override {
+    on_confirmed_ = std::move(done);
+    to_serving_loop([this] {
+      responder_->confirm_client([this](bool is_waiting) {
+        loop_.send_to_main([self = shared_from_this(), is_waiting] {
+          if (self->on_confirmed_) std::exchange(self->on_confirmed_, nullptr)(is_waiting);
+        });
+      });
+    });
+  }
 
   /// Concurrent HTTP/2 requests may take the last room; the listener is then told at once instead of never.
   bool on_connection_end(std::weak_ptr<EndListener> listener) override {
@@ -146,6 +154,7 @@ class Relay::RelayedExchange final : public Exchange, public std::enable_shared_
   UniqueFunction<void()> on_disconnect_;
   UniqueFunction<void(Status)> on_written_;
   BodyCallback on_body_;
+  ClientCallback on_confirmed_;
   bool streaming_ = false;
   bool disconnected_ = false;
   bool detached_ = false;

@@ -54,6 +54,8 @@ struct ReceivedRequest {
     message.remote_port = remote.port;
   }
 
+  std::size_t bytes() const { return head.bytes + message.body.capacity(); }
+
   const RequestHead head;
   std::vector<http1::Header> headers;
   http1::Request message;
@@ -98,6 +100,7 @@ class HandlerConnection final : public http1::Supervised, private ServerSession:
   void on_data(StreamId id, std::string_view data) override;
   void on_request_end(StreamId id) override;
   void on_drained(StreamId id) override;
+  void on_ping_reply(StreamId id) override;
   void on_stream_closed(StreamId id) override;
   void on_session_closed() override { cut(); }
   void on_partial_head(std::size_t bytes) override {
@@ -193,6 +196,7 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
   /// Hands the request to the handler, unless it has been answered early. May delete this.
   void dispatch() {
     if (!request_) return;
+    request_bytes_ = request_->bytes();
     const std::unique_ptr<ReceivedRequest> request = take_request();
     http1::ServerState& server = *server_;
     if (connection_->surplus_ &&
@@ -220,6 +224,13 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
     sending_ = false;
     send_more();
     if (!sending_ && piece_done_) std::exchange(piece_done_, nullptr)(Status());
+  }
+
+  /// May delete this.
+  void on_ping_reply() {
+    if (!on_confirmed_) return;
+    stop_awaiting_client();
+    std::exchange(on_confirmed_, nullptr)(true);
   }
 
   /// May delete this.
@@ -251,6 +262,7 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
     for (auto* link : {&all_link_, &wait_link_, &load_link_, &out_link_}) link->unlink();
     // These may own the Responder, and so delete this when they go out of scope.
     const auto on_disconnect = std::exchange(on_disconnect_, nullptr);
+    const auto on_confirmed = std::exchange(on_confirmed_, nullptr);
     const auto piece_done = std::exchange(piece_done_, nullptr);
     const http1::BodyCallback reader = upload_ ? upload_->take_reader() : nullptr;
     if (!has_responder_) destroy();
@@ -301,6 +313,13 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
     if (!open_) notify_soon();
   }
   bool disconnected() const noexcept override { return !open_; }
+  /// An earlier reset of the stream precedes the reply to a ping, wherever it is queued.
+  void confirm_client(http1::ClientCallback done) override {
+    on_confirmed_ = std::move(done);
+    if (!open_) return notify_soon();
+    await_client(request_bytes_);
+    session().ping(id_);
+  }
   bool on_connection_end(std::weak_ptr<http1::EndListener> listener) override {
     if (server_ == nullptr) return false;
     if (connection_ != nullptr) return connection_->end_listeners_.add(std::move(listener));
@@ -332,15 +351,19 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
     server.free_reserve();
   }
 
-  void await_body() {
+  /// Applies the timeout and the memory limit of incoming requests.
+  void await_client(std::size_t held_bytes) {
     wait_for(Wait::kBody);
-    const std::size_t bytes = request_->head.bytes + request_->message.body.capacity();
-    if (bytes > http1::BufferPool::kSize) server_->holds(*this, held_, bytes);
+    if (held_bytes > http1::BufferPool::kSize) server_->holds(*this, held_, held_bytes);
+  }
+  void await_body() { await_client(request_->bytes()); }
+  void stop_awaiting_client() {
+    wait_for(Wait::kNothing);
+    server_->holds(*this, held_, 0);
   }
 
   std::unique_ptr<ReceivedRequest> take_request() {
-    wait_for(Wait::kNothing);
-    server_->holds(*this, held_, 0);
+    stop_awaiting_client();
     return std::move(request_);
   }
 
@@ -470,6 +493,7 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
     set_credentialed(false);
     end_anonymous();
     on_disconnect_ = nullptr;
+    if (std::exchange(on_confirmed_, nullptr) && open_) stop_awaiting_client();
     piece_done_ = nullptr;
     upload_.reset();
     if (open_ && unconsumed_ > 0) session().consume(id_, std::exchange(unconsumed_, 0));
@@ -488,6 +512,7 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
         std::exchange(piece_done_,
                       nullptr)(open_ ? Status() : Status(Code::kUnavailable, "the client has disconnected"));
       if (!alive.expired() && upload_) advance_upload();
+      if (!alive.expired() && on_confirmed_ && !open_) std::exchange(on_confirmed_, nullptr)(false);
       if (!alive.expired() && on_disconnect_ && !open_) std::exchange(on_disconnect_, nullptr)();
     });
   }
@@ -511,6 +536,7 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
   bool sending_ = false;                      // the session borrows a slice of body_
   bool complete_ = false;                     // the handler has supplied the whole body
   std::unique_ptr<ReceivedRequest> request_;  // until it is dispatched
+  std::size_t request_bytes_ = 0;             // what the handler may hold of it
   std::optional<http1::Upload> upload_;       // a streamed body, until the answer
   std::uint64_t upload_allowance_ = 0;        // bytes left of its limit
   std::size_t unconsumed_ = 0;                // not yet returned to the client's window
@@ -520,6 +546,7 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
   std::size_t allowance_used_ = 0;
   UniqueFunction<void(Status)> piece_done_;
   UniqueFunction<void()> on_disconnect_;
+  http1::ClientCallback on_confirmed_;
   std::optional<base::Lifetime> lifetime_;  // created on demand, since it allocates
 };
 
@@ -531,6 +558,10 @@ void HandlerConnection::on_request(StreamId id, RequestHead head) {
 void HandlerConnection::on_data(StreamId id, std::string_view data) { exchanges_.at(id)->on_data(data); }
 void HandlerConnection::on_request_end(StreamId id) { exchanges_.at(id)->on_request_end(); }
 void HandlerConnection::on_drained(StreamId id) { exchanges_.at(id)->on_drained(); }
+
+void HandlerConnection::on_ping_reply(StreamId id) {
+  if (const auto found = exchanges_.find(id); found != exchanges_.end()) found->second->on_ping_reply();
+}
 
 void HandlerConnection::on_stream_closed(StreamId id) {
   if (const auto found = exchanges_.find(id); found != exchanges_.end()) found->second->on_closed();

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <chrono>
+#include <cstring>
 #include <new>
 #include <utility>
 
@@ -114,6 +115,11 @@ struct ServerSession::Callbacks {
         self.events_.push_back({Event::Kind::kRequest, id, {}, std::move(head)});
       }
       if (ends_stream(*frame)) self.events_.push_back({Event::Kind::kRequestEnd, id});
+      if (frame->hd.type == NGHTTP2_PING && (frame->hd.flags & NGHTTP2_FLAG_ACK) != 0) {
+        StreamId pinged = 0;  // as in a keepalive ping
+        std::memcpy(&pinged, frame->ping.opaque_data, sizeof pinged);
+        self.events_.push_back({Event::Kind::kPingReply, pinged});
+      }
     });
   }
 
@@ -294,6 +300,15 @@ void ServerSession::consume(StreamId id, std::size_t bytes) {
   advance_soon();
 }
 
+void ServerSession::ping(StreamId id) {
+  if (!streams_.contains(id)) return;
+  std::array<std::uint8_t, sizeof(nghttp2_ping::opaque_data)> payload{};
+  std::memcpy(payload.data(), &id, sizeof id);
+  if (nghttp2_submit_ping(session_.get(), NGHTTP2_FLAG_NONE, payload.data()) != 0)
+    reset(id, ResetCode::kInternal);
+  advance_soon();
+}
+
 void ServerSession::drain() {
   if (!socket_ || std::exchange(draining_, true)) return;
   nghttp2_submit_goaway(session_.get(), NGHTTP2_FLAG_NONE,
@@ -412,6 +427,8 @@ void ServerSession::deliver(Event& event) {
     case Event::Kind::kDrained:
       if (unsent(event.id) == 0) owner_.on_drained(event.id);
       return;
+    case Event::Kind::kPingReply:
+      return owner_.on_ping_reply(event.id);
     case Event::Kind::kStreamClosed:
       return owner_.on_stream_closed(event.id);
   }

@@ -52,6 +52,8 @@ class ServerSession {
     virtual void on_request_end(StreamId id) = 0;
     /// All data of the response so far have left the stream's buffer.
     virtual void on_drained(StreamId id) = 0;
+    /// See ping().
+    virtual void on_ping_reply(StreamId /*id*/) {}
     /// The stream is complete or reset. May name one that on_request() never announced.
     virtual void on_stream_closed(StreamId id) = 0;
     /// The last call. It also ends the streams that are still open.
@@ -91,6 +93,8 @@ class ServerSession {
   /// Discards the stream at once. Only on_stream_closed() follows.
   void reset(StreamId id, ResetCode code);
   void consume(StreamId id, std::size_t bytes);
+  /// Calls on_ping_reply() once the client has replied, unless it has reset the stream before.
+  void ping(StreamId id);
   /// Sends GOAWAY, and closes the connection once the open streams are complete.
   void drain();
 
@@ -108,7 +112,7 @@ class ServerSession {
     bool finished = false;
   };
   struct Event {
-    enum class Kind : std::uint8_t { kRequest, kData, kRequestEnd, kDrained, kStreamClosed };
+    enum class Kind : std::uint8_t { kRequest, kData, kRequestEnd, kDrained, kPingReply, kStreamClosed };
     Kind kind;
     StreamId id;
     std::string_view data{};  ///< points into `in_`

@@ -314,6 +314,7 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
   }
   void close() override { below_->close(); }
   const env::Endpoint& remote() const override { return below_->remote(); }
+  bool has_pending_input() override { return below_->has_pending_input(); }
 
  private:
   static constexpr std::size_t kChunk = 16384;
@@ -515,6 +516,7 @@ class OwnedStream final : public env::Stream {
   void shutdown_send() override { stream_->shutdown_send(); }
   void close() override { stream_->close(); }
   const env::Endpoint& remote() const override { return stream_->remote(); }
+  bool has_pending_input() override { return stream_->has_pending_input(); }
   const TlsStream& shared() const { return *stream_; }
 
  private:

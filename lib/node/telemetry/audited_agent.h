@@ -23,28 +23,30 @@ class AuditedAgent final : public model::LocalAgent {
  public:
   AuditedAgent(model::LocalAgent& agent, BeginAudit begin) : agent_(agent), begin_(std::move(begin)) {}
 
-  Async<Unit> register_service(model::ServiceSpec spec, Call call) override {
+  Async<Unit> register_service(model::ServiceSpec spec, model::WaitingCall call) override {
     auto entry = begin_({"agent.service.register", spec.service.id.str()}, call);
     return audit::recorded(std::move(entry), agent_.register_service(std::move(spec), std::move(call)));
   }
-  Async<Unit> deregister_service(std::string id, Call call) override {
+  Async<Unit> deregister_service(std::string id, model::WaitingCall call) override {
     auto entry = begin_({"agent.service.deregister", id}, call);
     return audit::recorded(std::move(entry), agent_.deregister_service(std::move(id), std::move(call)));
   }
-  Async<Unit> register_check(model::CheckSpec spec, Call call) override {
+  Async<Unit> register_check(model::CheckSpec spec, model::WaitingCall call) override {
     auto entry = begin_({"agent.check.register", spec.id}, call);
     return audit::recorded(std::move(entry), agent_.register_check(std::move(spec), std::move(call)));
   }
-  Async<Unit> deregister_check(std::string id, Call call) override {
+  Async<Unit> deregister_check(std::string id, model::WaitingCall call) override {
     auto entry = begin_({"agent.check.deregister", id}, call);
     return audit::recorded(std::move(entry), agent_.deregister_check(std::move(id), std::move(call)));
   }
-  Async<Unit> update_check(std::string id, std::string status, std::string output, Call call) override {
+  Async<Unit> update_check(std::string id, std::string status, std::string output,
+                           model::WaitingCall call) override {
     auto entry = begin_({"agent.check.update", id}, call);
     return audit::recorded(std::move(entry), agent_.update_check(std::move(id), std::move(status),
                                                                  std::move(output), std::move(call)));
   }
-  Async<Unit> set_service_maintenance(std::string id, bool enable, std::string reason, Call call) override {
+  Async<Unit> set_service_maintenance(std::string id, bool enable, std::string reason,
+                                      model::WaitingCall call) override {
     auto entry =
         begin_({enable ? "agent.service.maintenance.enable" : "agent.service.maintenance.disable", id}, call);
     return audit::recorded(std::move(entry), agent_.set_service_maintenance(

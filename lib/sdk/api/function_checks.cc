@@ -33,7 +33,7 @@ void FunctionChecks::report(const health::Report& result) {
   // An unchanged status is reported too, or the TTL would expire.
   local_
       .update_check(target.check_id, std::string(status_word(target.health)), result.seen.output,
-                    {.token = target.token})
+                    Call{.token = target.token})
       .then([](const Result<Unit>&) {});
 }
 

@@ -42,11 +42,10 @@ bool refuse_check(Reply& reply, const CheckBody& body, const char* bad_status) {
 constexpr const char* kBadServiceStatus = "Status for checks must 'passing', 'warning', 'critical'";
 
 void report(Request& request, Reply reply, std::string_view status) {
-  const Call call = waiting_caller(request, reply);
-  finish(std::move(reply),
-         request.context.agent.update_check(std::string(request.tail), std::string(status),
-                                            std::string(request.params.get("note")), call),
-         kBadRequest);
+  WaitingClient client(request, std::move(reply));
+  client.finish(request.context.agent.update_check(std::string(request.tail), std::string(status),
+                                                   std::string(request.params.get("note")), client.call()),
+                kBadRequest);
 }
 
 /// Answers with an object of the items, each written by `write`; off the loop if that takes long, so that it
@@ -160,15 +159,15 @@ void agent_service_register(Request& request, Reply reply) {
   spec.replace_existing_checks =
       request.params.has("replace-existing-checks") && (replace.empty() || replace == "true");
   request.note_target(spec.service.id.empty() ? spec.service.name : spec.service.id);
-  const Call call = waiting_caller(request, reply);
-  finish(std::move(reply), request.context.agent.register_service(std::move(spec), call), kBadRequest);
+  WaitingClient client(request, std::move(reply));
+  client.finish(request.context.agent.register_service(std::move(spec), client.call()), kBadRequest);
 }
 
 /// PUT /v1/agent/service/deregister/:id: removes one with its checks.
 void agent_service_deregister(Request& request, Reply reply) {
   if (refuse_namespace(request, reply)) return;
-  const Call call = waiting_caller(request, reply);
-  finish(std::move(reply), request.context.agent.deregister_service(std::string(request.tail), call));
+  WaitingClient client(request, std::move(reply));
+  client.finish(request.context.agent.deregister_service(std::string(request.tail), client.call()));
 }
 
 /// PUT /v1/agent/check/register: adds a check.
@@ -182,15 +181,15 @@ void agent_check_register(Request& request, Reply reply) {
   if (refuse_check(reply, body, kBadStatus)) return;
   model::CheckSpec spec = to_spec(std::move(body));
   request.note_target(spec.id.empty() ? spec.name : spec.id);
-  const Call call = waiting_caller(request, reply);
-  finish(std::move(reply), request.context.agent.register_check(std::move(spec), call), kBadRequest);
+  WaitingClient client(request, std::move(reply));
+  client.finish(request.context.agent.register_check(std::move(spec), client.call()), kBadRequest);
 }
 
 /// PUT /v1/agent/check/deregister/:id: removes one.
 void agent_check_deregister(Request& request, Reply reply) {
   if (refuse_namespace(request, reply)) return;
-  const Call call = waiting_caller(request, reply);
-  finish(std::move(reply), request.context.agent.deregister_check(std::string(request.tail), call));
+  WaitingClient client(request, std::move(reply));
+  client.finish(request.context.agent.deregister_check(std::string(request.tail), client.call()));
 }
 
 /// PUT /v1/agent/check/pass/:id: reports a TTL check as passing.
@@ -207,11 +206,10 @@ void agent_check_update(Request& request, Reply reply) {
   if (!model::is_check_status(body.status)) {
     return std::move(reply).text(400, "Invalid check status: '" + body.status + "'");
   }
-  const Call call = waiting_caller(request, reply);
-  finish(std::move(reply),
-         request.context.agent.update_check(std::string(request.tail), std::move(body.status),
-                                            std::move(body.output), call),
-         kBadRequest);
+  WaitingClient client(request, std::move(reply));
+  client.finish(request.context.agent.update_check(std::string(request.tail), std::move(body.status),
+                                                   std::move(body.output), client.call()),
+                kBadRequest);
 }
 
 constexpr Route kAgentRoutes[] = {

@@ -3,6 +3,7 @@
 /// \file
 /// What the agent's endpoints have in common.
 
+#include <memory>
 #include <utility>
 
 #include <discovery/async.h>
@@ -11,34 +12,55 @@
 #include "lib/frontend/http/reply.h"
 #include "lib/frontend/http/request.h"
 #include "lib/frontend/http/write.h"
+#include "lib/model/agent/local_agent.h"
 
 namespace discovery::http::v1 {
 
 /// The agent finds wrong what the request says.
 inline constexpr FailureStatus kBadRequest{.invalid_argument = 400};
 
+inline void send_outcome(Reply reply, const Status& status, const FailureStatus& statuses) {
+  if (status.code() == Code::kConflict) return std::move(reply).text(409, status.message());
+  if (!status.ok()) return std::move(reply).fail(status, statuses);
+  std::move(reply).empty();
+}
+
 /// Answers without a body once the agent has done it.
 inline void finish(Reply reply, Async<Unit> done, const FailureStatus& statuses = {}) {
   std::move(done).then([reply = std::move(reply), statuses](const Result<Unit>& result) mutable {
-    if (result.status().code() == Code::kConflict)
-      return std::move(reply).text(409, result.status().message());
-    if (!result.ok()) return std::move(reply).fail(result.status(), statuses);
-    std::move(reply).empty();
+    send_outcome(std::move(reply), result.status(), statuses);
   });
 }
 
 /// Who asks; the agent is this one whatever `?dc` says.
 inline Call caller(const Request& request) { return {.token = request.token()}; }
 
-/// The same for a write to a service or a check. One that goes to the cluster is dropped if the client
-/// leaves, or may have left behind pipelined requests.
-inline Call waiting_caller(const Request& request, Reply& reply) {
-  Call call = caller(request);
-  if (!request.context.options.agentless) return call;
-  call.stop = stop_on_disconnect(reply);
-  reply.treat_pipelining_as_disconnect();
-  return call;
-}
+/// The client of a write to a service or a check. A write that goes to the cluster is dropped if it has left.
+class WaitingClient {
+ public:
+  WaitingClient(const Request& request, Reply reply)
+      : request_(request), reply_(std::make_shared<Reply>(std::move(reply))) {}
+
+  model::WaitingCall call() const {
+    model::WaitingCall call = caller(request_);
+    call.confirm_caller = [weak = std::weak_ptr(reply_)](model::WaitingCall::Confirmed done) {
+      const std::shared_ptr<Reply> reply = weak.lock();
+      reply ? reply->confirm_client(std::move(done)) : done(false);
+    };
+    return call;
+  }
+
+  /// As v1::finish(). The last call.
+  void finish(Async<Unit> done, const FailureStatus& statuses = {}) {
+    std::move(done).then([reply = std::move(reply_), statuses](const Result<Unit>& result) mutable {
+      send_outcome(std::move(*std::exchange(reply, nullptr)), result.status(), statuses);
+    });
+  }
+
+ private:
+  const Request& request_;
+  std::shared_ptr<Reply> reply_;
+};
 
 /// Refuses namespaces with 400; returns whether there was one.
 inline bool refuse_namespace(const Request& request, Reply& reply) {

@@ -164,10 +164,9 @@ void agent_service_maintenance(Request& request, Reply reply) {
   const auto enable = read_enable(request, reply);
   if (!enable) return;
   if (refuse_namespace(request, reply)) return;
-  const Call call = waiting_caller(request, reply);
-  finish(std::move(reply),
-         request.context.agent.set_service_maintenance(std::string(request.tail), *enable,
-                                                       std::string(request.params.get("reason")), call));
+  WaitingClient client(request, std::move(reply));
+  client.finish(request.context.agent.set_service_maintenance(
+      std::string(request.tail), *enable, std::string(request.params.get("reason")), client.call()));
 }
 
 /// PUT /v1/agent/maintenance: the same for the node.

@@ -23,7 +23,7 @@ class AbsentAgent final : public model::LocalAgent, public model::EventBus {
     self.node_name = node_;
     return self;
   }
-  Async<Unit> update_check(std::string id, std::string status, std::string, Call) override {
+  Async<Unit> update_check(std::string id, std::string status, std::string, model::WaitingCall) override {
     if (driver_.registrar() == nullptr) return refusal();
     driver_.registrar()->report(id, status);
     return Unit{};
@@ -40,14 +40,16 @@ class AbsentAgent final : public model::LocalAgent, public model::EventBus {
     return std::make_unique<Subscription>();
   }
 
-  Async<Unit> register_service(model::ServiceSpec, Call) override { return refusal(); }
-  Async<Unit> deregister_service(std::string, Call) override { return refusal(); }
-  Async<Unit> register_check(model::CheckSpec, Call) override { return refusal(); }
-  Async<Unit> deregister_check(std::string, Call) override { return refusal(); }
+  Async<Unit> register_service(model::ServiceSpec, model::WaitingCall) override { return refusal(); }
+  Async<Unit> deregister_service(std::string, model::WaitingCall) override { return refusal(); }
+  Async<Unit> register_check(model::CheckSpec, model::WaitingCall) override { return refusal(); }
+  Async<Unit> deregister_check(std::string, model::WaitingCall) override { return refusal(); }
   Async<std::vector<model::AgentService>> services(std::string, Call) override { return refusal(); }
   Async<model::AgentService> service(std::string, std::string, Duration, Call) override { return refusal(); }
   Async<std::vector<model::CheckPtr>> checks(std::string, Call) override { return refusal(); }
-  Async<Unit> set_service_maintenance(std::string, bool, std::string, Call) override { return refusal(); }
+  Async<Unit> set_service_maintenance(std::string, bool, std::string, model::WaitingCall) override {
+    return refusal();
+  }
   Async<Unit> set_node_maintenance(bool, std::string, Call) override { return refusal(); }
   Async<model::CheckHistory> check_history(std::string, Call) override { return refusal(); }
   Async<std::vector<model::ServiceHealth>> service_health_by_id(std::string, Call) override {

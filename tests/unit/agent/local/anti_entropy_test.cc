@@ -444,7 +444,7 @@ TEST_CASE_METHOD(RevokedToken, "An alias withdraws its service only after its ta
 TEST_CASE_METHOD(RevokedToken, "Maintenance mode outlives the service's token", "[anti_entropy]") {
   const std::string id = "_service_maintenance:web";
   revoked = "service";
-  SECTION("at the agent") { ok(agent->set_service_maintenance("web", true, "", {.token = "operator"})); }
+  SECTION("at the agent") { ok(agent->set_service_maintenance("web", true, "", Call{.token = "operator"})); }
   SECTION("in the catalog") {
     model::HealthCheck& central = catalog.checks[id] = catalog.checks.at("service:web");
     central.check_id = id;
@@ -460,7 +460,7 @@ TEST_CASE_METHOD(RevokedToken, "Maintenance mode outlives the service's token", 
     ok(agent->register_service(spec, {}));
   }
   CHECK(catalog.checks.contains(id));
-  ok(agent->set_service_maintenance("web", false, "", {.token = "operator"}));
+  ok(agent->set_service_maintenance("web", false, "", Call{.token = "operator"}));
   CHECK_FALSE(catalog.checks.contains(id));
   CHECK(catalog.services.contains("web"));
 }

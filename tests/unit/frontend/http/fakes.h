@@ -165,21 +165,22 @@ class FakeAgent final : public model::LocalAgent {
   model::CheckHistory history;
   model::AgentSelf about;
 
-  Async<Unit> register_service(model::ServiceSpec spec, Call call) override {
+  Async<Unit> register_service(model::ServiceSpec spec, model::WaitingCall call) override {
     registered.push_back(std::move(spec));
     return done("register_service", std::move(call));
   }
-  Async<Unit> deregister_service(std::string id, Call call) override {
+  Async<Unit> deregister_service(std::string id, model::WaitingCall call) override {
     return done("deregister_service " + id, std::move(call));
   }
-  Async<Unit> register_check(model::CheckSpec spec, Call call) override {
+  Async<Unit> register_check(model::CheckSpec spec, model::WaitingCall call) override {
     checks_registered.push_back(std::move(spec));
     return done("register_check", std::move(call));
   }
-  Async<Unit> deregister_check(std::string id, Call call) override {
+  Async<Unit> deregister_check(std::string id, model::WaitingCall call) override {
     return done("deregister_check " + id, std::move(call));
   }
-  Async<Unit> update_check(std::string id, std::string status, std::string output, Call call) override {
+  Async<Unit> update_check(std::string id, std::string status, std::string output,
+                           model::WaitingCall call) override {
     return done("update_check " + id + " " + status + " " + output, std::move(call));
   }
   Async<std::vector<model::AgentService>> services(std::string filter, Call call) override {
@@ -197,7 +198,8 @@ class FakeAgent final : public model::LocalAgent {
     if (!result.ok()) return result;
     return check_list;
   }
-  Async<Unit> set_service_maintenance(std::string id, bool enable, std::string reason, Call call) override {
+  Async<Unit> set_service_maintenance(std::string id, bool enable, std::string reason,
+                                      model::WaitingCall call) override {
     return done("set_service_maintenance " + id + (enable ? " on " : " off ") + reason, std::move(call));
   }
   Async<Unit> set_node_maintenance(bool enable, std::string reason, Call call) override {

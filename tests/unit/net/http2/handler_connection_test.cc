@@ -58,6 +58,47 @@ TEST_CASE_METHOD(Multiplexed, "a blocked request delays no other, and has no tim
   CHECK(counters().open == 0);
 }
 
+TEST_CASE_METHOD(Multiplexed, "only a client that replies to a ping is confirmed", "[http2]") {
+  auto& stream = ask("GET", {{"large", std::string(10'000, 'x')}});
+  std::optional<bool> is_waiting;
+  const auto confirm = [&] {
+    is_waiting.reset();
+    held.back().confirm_client([&](bool confirmed) { is_waiting = confirmed; });
+    run();
+  };
+  confirm();
+  CHECK(is_waiting == true);
+  CHECK(counters().incoming_bytes == 0);
+
+  client.silent = true;
+  confirm();
+  CHECK_FALSE(is_waiting.has_value());
+  CHECK(counters().incoming_bytes > 10'000);
+  SECTION("it resets the stream") {
+    client.silent = false;
+    client.cancel(stream);
+  }
+  SECTION("it disconnects") { client.disconnect(); }
+  SECTION("it stays silent") { run(std::chrono::seconds(31)); }
+  run();
+  CHECK(is_waiting == false);
+  CHECK(counters().incoming_bytes == 0);
+  confirm();
+  CHECK(is_waiting == false);
+}
+
+TEST_CASE_METHOD(Multiplexed, "a response ends the wait for a ping's reply", "[http2]") {
+  auto& stream = ask("GET", {{"large", std::string(10'000, 'x')}});
+  client.silent = true;
+  held.back().confirm_client([](bool) { FAIL("the callback outlived the response"); });
+  run();
+  answer("done");
+  CHECK(stream.received == "done");
+  CHECK(counters().incoming_bytes == 0);
+  client.silent = false;
+  ask();
+}
+
 TEST_CASE_METHOD(Multiplexed, "bodies may exceed the flow-control windows", "[http2]") {
   std::string body;
   while (body.size() < 5'000'000) body += std::to_string(body.size());
