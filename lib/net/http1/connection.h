@@ -137,6 +137,7 @@ class Connection final : public Exchange, public Supervised {
   bool chunked_ = false;        // the stream's pieces become chunks
   bool piece_waits_ = false;    // for the write that is under way
   bool end_waits_ = false;      // likewise
+  bool was_drained_ = false;    // at the previous report_client()
 
   ReadBuffer in_;
   HeadScanner scanner_;

@@ -121,6 +121,7 @@ void Connection::on_disconnect(UniqueFunction<void()> callback) {
 
 void Connection::confirm_client(ClientCallback done) {
   on_confirmed_ = std::move(done);
+  was_drained_ = false;
   call_later(&Connection::report_client);
 }
 
@@ -128,8 +129,13 @@ void Connection::confirm_client(ClientCallback done) {
 void Connection::report_client() {
   if (!on_confirmed_) return;
   const bool is_watched = stream_ && reading_ && !client_gone_;
-  // TLS may consume input without completing the read, so on_read() cannot continue this.
-  if (is_watched && stream_->has_pending_input()) return call_later(&Connection::report_client);
+  if (is_watched) {
+    // Twice, because the callback of the read that drained the socket may still be queued. This polls, since
+    // TLS can consume input without completing a read.
+    const bool is_drained = !stream_->has_pending_input();
+    const bool was_drained = std::exchange(was_drained_, is_drained);
+    if (!is_drained || !was_drained) return call_later(&Connection::report_client);
+  }
   std::exchange(on_confirmed_, nullptr)(is_watched);
 }
 

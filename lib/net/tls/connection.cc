@@ -314,7 +314,7 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
   }
   void close() override { below_->close(); }
   const env::Endpoint& remote() const override { return below_->remote(); }
-  bool has_pending_input() override { return below_->has_pending_input(); }
+  bool has_pending_input() override { return has_unread() || below_->has_pending_input(); }
 
  private:
   static constexpr std::size_t kChunk = 16384;

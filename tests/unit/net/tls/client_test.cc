@@ -73,6 +73,24 @@ TEMPLATE_TEST_CASE("bytes go both ways through TLS, and its end is seen", "[tls]
   CHECK(reader.failure.ok());
 }
 
+TEMPLATE_TEST_CASE("the rest of a TLS record is pending input", "[tls]", RealWorld, SimWorld) {
+  Attempt<TestType> attempt;
+  TestServer server(attempt.link.server(), identity());
+  attempt.begin(trusting(identity().pem()), "db.example");
+  REQUIRE(attempt.await());
+  env::Stream& stream = ***attempt.outcome;
+  const std::array<std::string_view, 1> pieces = {"ab"};
+  stream.write(pieces, [](const Status&) {});
+  for (const char expected : {'a', 'b'}) {
+    std::array<char, 1> byte{};
+    bool is_read = false;
+    stream.read_some(byte, [&](const Result<std::size_t>&) { is_read = true; });
+    REQUIRE(attempt.link.world.run_until([&] { return is_read; }));
+    CHECK(byte[0] == expected);
+    CHECK(stream.has_pending_input() == (expected == 'a'));
+  }
+}
+
 TEMPLATE_TEST_CASE("a server that nobody vouches for is refused, unless nobody asks", "[tls]", RealWorld,
                    SimWorld) {
   const TestIdentity stranger("db.example");
