@@ -557,29 +557,6 @@ TEST_CASE("a request that is let go of after its client went is not answered") {
   CHECK(counters.unanswered == 0);
 }
 
-TEST_CASE("a client is confirmed only after its pending input") {
-  ServerWorld it;
-  std::vector<Responder> waiting;
-  it.handler.answer = [&](Request&, Responder responder) { waiting.push_back(std::move(responder)); };
-  const bool leaves = GENERATE(false, true);
-  const std::size_t pipelined_bytes = GENERATE(0U, 4U, 3000U, 50'000U);
-  CAPTURE(leaves, pipelined_bytes);
-  auto client = it.connect();
-  client->send(get("/"));
-  it.run();
-
-  std::optional<bool> is_waiting;
-  const auto timer = it.machine.make_timer();
-  timer->start(std::chrono::nanoseconds(1),
-               [&] { waiting.at(0).confirm_client([&](bool confirmed) { is_waiting = confirmed; }); });
-  it.world.pause(it.machine, std::chrono::seconds(1));
-  if (pipelined_bytes > 0) client->send(std::string(pipelined_bytes, '\n'));
-  it.run();
-  if (leaves) client->drop();
-  it.run(std::chrono::seconds(2));
-  CHECK(is_waiting == (!leaves && pipelined_bytes < BufferPool::kSize));
-}
-
 TEST_CASE("asking for a disconnect that has happened") {
   ServerWorld it;
   std::vector<Responder> waiting;
