@@ -298,7 +298,7 @@ class WholeAgent final : public AgentStack {
     return std::make_unique<agentless::ClusterChecks>(
         env_, *components_.server,
         agentless::ClusterChecks::Options{config_.node_name, config_.datacenter, agentless_policy(config_),
-                                          agent_options_.checker, transfer});
+                                          agent_options_.checker, transfer, config_.data_dir});
   }
 
   std::unique_ptr<agentless::AgentlessAgent> make_agentless_agent() {

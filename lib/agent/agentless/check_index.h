@@ -61,6 +61,8 @@ class CheckIndex {
   void await_backlog();
   /// Does a slice of the work that these two have left. Until it returns true, load() is too low.
   bool catch_up();
+  /// Whether a rescan() has checks left to visit.
+  bool is_scanning() const noexcept { return scan_from_.has_value(); }
 
   /// From the state, even if it is not yet indexed.
   std::optional<Check> find(const std::string& key) const;

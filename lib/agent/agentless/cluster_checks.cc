@@ -14,6 +14,8 @@ ClusterChecks::ClusterChecks(env::Env& env, server::Server& server, Options opti
         if (prober_) prober_->on_check(key, check);
         if (coordinator_) coordinator_->on_check(key, check);
       }) {
+  if (!options_.data_dir.empty())
+    silence_file_.emplace(env, options_.data_dir + "/heartbeat-ages", silences_);
   server_.set_checks(this);
 }
 
@@ -62,7 +64,7 @@ void ClusterChecks::on_commit(const state::Aftermath& aftermath) {
 
 /// In the state of another cluster, the same index may stand for another definition.
 void ClusterChecks::on_restore() {
-  prober_.emplace(env_, server_, index_, options_.policy, options_.node_name, options_.checker);
+  prober_.emplace(env_, server_, index_, options_.policy, silences_, options_.node_name, options_.checker);
   index_.reload();
 }
 
@@ -71,7 +73,7 @@ void ClusterChecks::lead(bool leads) {
   if (!leads) return;
   index_.await_backlog();
   coordinator_.emplace(
-      env_, server_, index_, options_.policy,
+      env_, server_, index_, options_.policy, silences_,
       Coordinator::Options{options_.node_name, options_.datacenter, options_.transfer_leadership});
   if (prober_ && prober_->has_recent_plan())
     coordinator_->inherit(prober_->plan().pending, prober_->plan_received_at());

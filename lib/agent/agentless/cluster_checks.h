@@ -6,6 +6,7 @@
 #include "lib/agent/agentless/check_index.h"
 #include "lib/agent/agentless/coordinator.h"
 #include "lib/agent/agentless/prober.h"
+#include "lib/agent/agentless/silence_file.h"
 #include "lib/agent/agentless/takeover.h"
 #include "lib/cluster/server/server_checks.h"
 
@@ -19,6 +20,7 @@ class ClusterChecks final : private server::ServerChecks {
     Policy policy;
     health::Checker::Options checker;
     Coordinator::Transfer transfer_leadership;
+    std::string data_dir;  ///< empty: nothing is saved
   };
 
   /// Attaches itself to `server`, which outlives it and has not started.
@@ -47,6 +49,8 @@ class ClusterChecks final : private server::ServerChecks {
   server::Server& server_;
   Options options_;
   CheckIndex index_;
+  SilenceCopy silences_;
+  std::optional<SilenceFile> silence_file_;
   std::optional<Prober> prober_;            ///< from start() on
   std::optional<Takeover> takeover_;        ///< likewise
   std::optional<Coordinator> coordinator_;  ///< while this server leads

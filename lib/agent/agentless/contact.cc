@@ -17,10 +17,13 @@ constexpr Duration kUnreliablePeriod = std::chrono::minutes(1);
 
 void Contact::advance(Duration now, bool expects_reports) {
   const Duration from = std::exchange(advanced_at_, now);
-  if (!expects_reports) heard_at_ = now;
+  if (!expects_reports) note_report();
   const Duration silent_from = std::clamp(heard_at_ + Roster::kLate, from, now);
   deficit_ = std::max(deficit_ - (silent_from - from) / 2, Duration::zero()) + (now - silent_from);
   if (!is_interrupted()) balanced_at_ = now;
+  if (was_reached_ && !is_interrupted() && now >= restored_at_) {
+    connected_for_ += std::min(now - from, Roster::kLate);
+  }
   if (deficit_ < kOutage && now - balanced_at_ < kLongestDeficit) return;
   if (now - restored_at_ > kOutageMemory) outages_ = 0;
   ++outages_;

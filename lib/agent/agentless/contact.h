@@ -21,20 +21,27 @@ class Contact {
   /// `expects_reports`: see is_sole_checker().
   void advance(Duration now, bool expects_reports);
   /// A follower has reported, at the time of the last advance().
-  void note_report() noexcept { heard_at_ = advanced_at_; }
+  void note_report() noexcept {
+    heard_at_ = advanced_at_;
+    was_reached_ = true;
+  }
 
   Duration advanced_at() const noexcept { return advanced_at_; }
   /// Heartbeats may be on their way, so no deadline may end now.
   bool is_interrupted() const noexcept { return deficit_ > Duration::zero(); }
   /// Deadlines count from this time at the earliest.
   Duration restored_at() const noexcept { return restored_at_; }
-  /// Outages recur, and so keep dead instances alive.
+  /// The total time in which heartbeats could arrive, without outages and pauses.
+  Duration connected_for() const noexcept { return connected_for_; }
+  /// Outages recur, and so delay failures.
   bool is_unreliable() const noexcept;
 
  private:
   Duration advanced_at_, heard_at_, deficit_{}, restored_at_{};
   Duration balanced_at_;  ///< the last time without a deficit
   std::int64_t outages_ = 0;
+  Duration connected_for_{};
+  bool was_reached_ = false;
 };
 
 }  // namespace discovery::agentless

@@ -47,11 +47,12 @@ Duration reap_after(const Check& check) {
 }  // namespace
 
 Coordinator::Coordinator(env::Env& env, server::Server& server, CheckIndex& index, const Policy& policy,
-                         Options options)
+                         const SilenceCopy& inherited, Options options)
     : env_(env),
       server_(server),
       index_(index),
       policy_(policy),
+      inherited_(inherited),
       datacenter_(std::move(options.datacenter)),
       transfer_(std::move(options.transfer)),
       roster_(std::move(options.name), env.random().next(), now()),
@@ -76,6 +77,7 @@ void Coordinator::on_check(const std::string& key, const Check* check) {
   if (const auto known = tracked_.find(key);
       known != tracked_.end() && (check == nullptr || !known->second.matches(*check))) {
     known_since = now();
+    end_silence(known->second);
     tracked_.erase(known);
     verdicts_.erase(key);
     restricted_.erase(key);
@@ -94,13 +96,44 @@ void Coordinator::on_check(const std::string& key, const Check* check) {
 
   const bool can_expire =
       check->spec.ttl > Duration::zero() && !(has_failed(record) && entry->second.may_reap);
-  if (can_expire && !expiry_.contains(key)) expiry_.set(key, base::deadline_after(now(), check->spec.ttl));
+  if (!can_expire) {
+    end_silence(entry->second);
+  } else if (added && check->defined <= inherited_up_to_ && !silences_.is_sealed()) {
+    resume_ttl(key, check->spec.ttl);
+  } else if (!expiry_.contains(key)) {
+    renew_ttl(key, check->spec.ttl);
+  }
   if (!is_reapable(*check) || !entry->second.may_reap) {
     reaping_.clear(key);
   } else if (!reaping_.contains(key)) {
     reaping_.set(key, base::deadline_after(now(), reap_after(*check)));
     entry->second.removal.restart();
   }
+}
+
+void Coordinator::renew_ttl(const std::string& key, Duration ttl) {
+  Tracked& tracked = tracked_.at(key);
+  end_silence(tracked);
+  tracked.ttl = {now(), contact_.connected_for()};
+  expiry_.set(key, tracked.ttl.deadline(ttl_times(), ttl));
+}
+
+/// For a check that has had no heartbeat in this term.
+void Coordinator::resume_ttl(const std::string& key, Duration ttl) {
+  Tracked& tracked = tracked_.at(key);
+  tracked.listed_as = fingerprint(*tracked.record);
+  const Duration before = inherited_.silence_of(tracked.listed_as);
+  silences_.add(tracked.listed_as, before);
+  tracked.ttl = {now(), -before};
+  expiry_.set(key, tracked.ttl.deadline(ttl_times(), ttl));
+}
+
+void Coordinator::end_silence(Tracked& tracked) {
+  if (tracked.listed_as != 0) silences_.end(std::exchange(tracked.listed_as, 0));
+}
+
+TtlWait::Times Coordinator::ttl_times() const {
+  return {now(), contact_.connected_for(), contact_.restored_at(), roster_.degraded_at()};
 }
 
 // --- callers' requests -------------------------------------------------------------------------------------
@@ -165,6 +198,7 @@ Async<model::Outcome> Coordinator::register_checks(AgentlessChange change, const
   for (const model::CheckPtr& check : existing) {
     const std::string key = key_of(check->check_id);
     if (!loads.contains(key)) continue;
+    if (!tracked_.contains(key)) index_.refresh(key);  // or it would inherit its silence later
     expiry_.clear(key);
     reaping_.clear(key);
     index_.invalidate(key);
@@ -185,9 +219,8 @@ Async<model::Outcome> Coordinator::heartbeat(AgentlessChange change, const Call&
   order_.note(change, check->record->service_id, now());
   change.output =
       policy_.discard_output ? "" : health::cut_output(change.output, policy_.output_limit(check->spec));
-  expiry_.set(key, base::deadline_after(now(), check->spec.ttl));
+  renew_ttl(key, check->spec.ttl);
   Tracked& tracked = tracked_.at(key);
-  tracked.extended = false;
   tracked.removal.note_heartbeat(now());
   set_may_reap(key, change.status == model::kCritical);
   if (tracked.removal.is_overdue() && reaping_.contains(key)) reaping_.set(key, now());
@@ -231,6 +264,8 @@ model::Outcome Coordinator::take_report(const model::CheckReport& report) {
   if (!verdicts_.empty()) tick_in(Duration::zero());
   CheckPlan plan = roster_.take_plan(report.server);
   plan.pending = list_pending();
+  if (!index_.is_scanning()) silences_.seal();
+  plan.silences = silences_.read(report.silences, contact_.connected_for());
   return {.id = codec::to_msgpack(plan)};
 }
 
@@ -364,11 +399,8 @@ void Coordinator::expire(const std::string& key) {
   const std::optional<Check> check = find_tracked(key);
   Tracked& tracked = tracked_.at(key);
   if (!check || (has_failed(*check->record) && tracked.may_reap)) return;
-  if (const Duration due = base::deadline_after(contact_.restored_at(), check->spec.ttl); due > now())
+  if (const Duration due = tracked.ttl.deadline(ttl_times(), check->spec.ttl); due > now())
     return expiry_.set(key, due);
-  // A failing server may have taken the heartbeat with it.
-  if (now() - roster_.degraded_at() < check->spec.ttl && !std::exchange(tracked.extended, true))
-    return expiry_.set(key, base::deadline_after(now(), check->spec.ttl / 2));
   set_may_reap(key, true);
   expiry_.set(key, now() + kWriteRetry);
   if (writes_.is_in_flight(key) || has_failed(*check->record)) return;

@@ -16,6 +16,8 @@
 #include "lib/agent/agentless/quota.h"
 #include "lib/agent/agentless/removal_wait.h"
 #include "lib/agent/agentless/roster.h"
+#include "lib/agent/agentless/silence.h"
+#include "lib/agent/agentless/ttl_wait.h"
 #include "lib/agent/agentless/write_ledger.h"
 #include "lib/agent/agentless/write_order.h"
 #include "lib/agent/health/deadlines.h"
@@ -26,9 +28,8 @@
 namespace discovery::agentless {
 
 /// The leader's part: it admits registrations, counts TTLs, turns the servers' observations into statuses,
-/// and removes abandoned instances. It exists for one term, so a new leader counts all times anew. It
-/// inherits the results so far, because a target may take longer to fail than a term lasts. Threads:
-/// the loop's.
+/// and removes abandoned instances. It exists for one term. It inherits the results and the missed heartbeats
+/// so far, because a check may take longer to fail than a term lasts. Threads: the loop's.
 class Coordinator {
  public:
   /// Starts a transfer of leadership to the server with this ID.
@@ -41,7 +42,7 @@ class Coordinator {
 
   /// The references outlive it.
   Coordinator(env::Env& env, server::Server& server, CheckIndex& index, const Policy& policy,
-              Options options);
+              const SilenceCopy& inherited, Options options);
 
   /// Continues from what the previous leader has sent.
   void inherit(const std::vector<PendingCheck>& pending, Duration received_at);
@@ -61,7 +62,8 @@ class Coordinator {
     Judge judge{};
     Duration written_at{};
     RemovalWait removal{};
-    bool extended = false;  ///< its TTL has had its grace since the last heartbeat
+    TtlWait ttl{};
+    std::uint64_t listed_as = 0;  ///< in `silences_`; 0 if it is not
     /// Its latest verdict or heartbeat is an unrestricted failure, whether or not that could be written.
     bool may_reap = false;
   };
@@ -78,6 +80,10 @@ class Coordinator {
   bool is_news(const std::string& key, const model::HealthCheck& record, const Verdict& verdict) const;
   void tick_in(Duration delay);
   void tick();
+  void renew_ttl(const std::string& key, Duration ttl);
+  void resume_ttl(const std::string& key, Duration ttl);
+  void end_silence(Tracked& tracked);
+  TtlWait::Times ttl_times() const;
   void expire(const std::string& key);
   void reap(const std::string& key);
   void set_status(const std::string& key, const Check& check, const Verdict& verdict);
@@ -93,6 +99,7 @@ class Coordinator {
   server::Server& server_;
   CheckIndex& index_;
   const Policy& policy_;
+  const SilenceCopy& inherited_;  ///< the previous leader's, until `silences_` is sealed
   const std::string datacenter_;
   const Transfer transfer_;
   Roster roster_;
@@ -108,6 +115,7 @@ class Coordinator {
   std::set<std::string> pending_;     ///< keys; list_pending() removes the outdated ones
   std::set<std::string> restricted_;  ///< keys whose latest verdict is a restricted failure
   health::Deadlines expiry_, reaping_;
+  SilenceJournal silences_{env_.random().next()};
   std::map<std::string, Verdict> verdicts_;  ///< not yet proposed
   WriteLedger writes_;
   WriteOrder order_{env_.random().next(), now()};

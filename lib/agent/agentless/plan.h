@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "lib/agent/agentless/silence.h"
 #include "lib/model/catalog/agentless.h"
 
 namespace discovery::agentless {
@@ -45,6 +46,7 @@ struct CheckPlan {
   std::vector<std::string> servers{};   ///< that share the probes
   std::vector<std::string> confirm{};   ///< the keys of checks that the recipient must run once
   std::vector<PendingCheck> pending{};  ///< sorted by key; the next leader continues from these
+  SilencePage silences{};
 };
 template <class Archive, codec::Described<CheckPlan> R>
 void describe(Archive& archive, R& plan) {
@@ -53,6 +55,7 @@ void describe(Archive& archive, R& plan) {
   archive.field("Servers", plan.servers);
   archive.field("Confirm", plan.confirm);
   archive.field("Pending", plan.pending);
+  archive.field("Silences", plan.silences);
 }
 
 }  // namespace discovery::agentless

@@ -114,6 +114,10 @@ Status complete(model::AgentlessChange& change) {
   return check_id(change.id);
 }
 
+std::uint64_t fingerprint(const model::HealthCheck& check) {
+  return stable_hash(stable_hash(check.index.modify, check.node), check.check_id);
+}
+
 std::string_view server_for(const model::HealthCheck& check, std::span<const std::string> servers) {
   const std::uint64_t instance = stable_hash(stable_hash(0, check.node), check.service_id);
   std::pair<std::uint64_t, std::string_view> best;

@@ -64,6 +64,9 @@ Status complete(model::AgentlessChange& change);
 /// share moves. Empty if there is none.
 std::string_view server_for(const model::HealthCheck& check, std::span<const std::string> servers);
 
+/// Identifies this version of a check's record at every server.
+std::uint64_t fingerprint(const model::HealthCheck& check);
+
 inline constexpr std::string_view kUncheckedOutput =
     "Not checked, because no server with agentless.enabled leads";
 /// Whether the check is critical only because no server has run it. Its next result counts at once.

@@ -26,11 +26,12 @@ health::Checker::Options restricted(const health::Checker::Options& options, con
 }  // namespace
 
 Prober::Prober(env::Env& env, server::Server& server, CheckIndex& index, const Policy& policy,
-               std::string name, const health::Checker::Options& options)
+               SilenceCopy& silences, std::string name, const health::Checker::Options& options)
     : env_(env),
       server_(server),
       index_(index),
       policy_(policy),
+      silences_(silences),
       name_(std::move(name)),
       checker_(env, restricted(options, policy), std::bind_front(&Prober::on_result, this)),
       confirmer_(env, restricted(options, policy), std::bind_front(&Prober::on_confirmation, this)),
@@ -148,7 +149,7 @@ void Prober::ensure_node() {
 Call Prober::own_call() { return {.token = server_.access().server_token(), .timeout = kReportTimeout}; }
 
 void Prober::send_report() {
-  model::CheckReport report{name_, plan_.id};
+  model::CheckReport report{name_, plan_.id, {}, silences_.position()};
   Batch sent;
   const state::Snapshot state = server_.store().snapshot();
   for (std::size_t bytes = 0;
@@ -183,9 +184,10 @@ void Prober::on_reply(const Result<model::Outcome>& reply, Batch sent) {
   if (!has_plan || plan.id != plan_.id) {  // a leader ignores reports under another plan
     for (auto& entry : sent) enqueue(std::move(entry.second));
   }
+  silences_.apply(status.ok() ? std::exchange(plan.silences, {}) : SilencePage());
   if (has_plan) follow(std::move(plan));
   reporting_ = false;
-  report_in(unsent_.empty() || !has_plan ? kReportInterval : kBatchDelay);
+  report_in(silences_.is_behind() || (has_plan && !unsent_.empty()) ? kBatchDelay : kReportInterval);
 }
 
 bool Prober::has_recent_plan() const { return env_.clock().monotonic() - followed_at_ < Judge::kMaxWait; }

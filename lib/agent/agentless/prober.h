@@ -25,8 +25,8 @@ class Prober {
   static constexpr Duration kReportInterval = std::chrono::milliseconds(200);
 
   /// The references outlive it. Of `options`, only the TLS contexts are used.
-  Prober(env::Env& env, server::Server& server, CheckIndex& index, const Policy& policy, std::string name,
-         const health::Checker::Options& options);
+  Prober(env::Env& env, server::Server& server, CheckIndex& index, const Policy& policy,
+         SilenceCopy& silences, std::string name, const health::Checker::Options& options);
 
   void on_check(const std::string& key, const Check* check);
   /// The latest that the leader has sent.
@@ -68,6 +68,7 @@ class Prober {
   server::Server& server_;
   CheckIndex& index_;
   const Policy& policy_;
+  SilenceCopy& silences_;
   const std::string name_;
   CheckPlan plan_;
   Duration answered_at_{}, followed_at_{};

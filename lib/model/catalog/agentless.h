@@ -62,17 +62,32 @@ void describe(Archive& archive, R& observation) {
   archive.field("Partial", observation.is_partial);
 }
 
+/// How far a server has read the leader's agentless::SilenceJournal.
+struct JournalPosition {
+  std::uint64_t journal = 0;
+  std::uint64_t offset = 0;
+
+  bool operator==(const JournalPosition&) const = default;
+};
+template <class Archive, codec::Described<JournalPosition> R>
+void describe(Archive& archive, R& position) {
+  archive.field("Journal", position.journal);
+  archive.field("Offset", position.offset);
+}
+
 /// What each server sends the leader several times a second.
 struct CheckReport {
   std::string server{};
   std::uint64_t plan = 0;  ///< the ID of the plan that it follows
   std::vector<CheckObservation> observations{};
+  JournalPosition silences{};
 };
 template <class Archive, codec::Described<CheckReport> R>
 void describe(Archive& archive, R& report) {
   archive.field("Server", report.server);
   archive.field("Plan", report.plan);
   archive.field("Observations", report.observations);
+  archive.field("Silences", report.silences);
 }
 
 /// Orders the writes to an instance; see agentless::WriteOrder.

@@ -1,0 +1,63 @@
+#include "lib/agent/agentless/silence_file.h"
+
+#include <chrono>
+#include <utility>
+
+#include "lib/foundation/codec/msgpack.h"
+#include "lib/foundation/env/log_tap.h"
+
+namespace discovery::agentless {
+
+SilenceFile::SilenceFile(env::Env& env, std::string path, SilenceCopy& copy)
+    : env_(env), path_(std::move(path)), copy_(copy) {
+  load();
+  poll_later();
+}
+
+void SilenceFile::load() {
+  constexpr std::size_t kMaxBytes = std::size_t{64} << 20;
+  const Result<std::string> bytes = env_.files().read(path_, kMaxBytes);
+  may_exist_ = bytes.status().code() != Code::kNotFound;
+  if (!may_exist_) return;
+  SilencePage page;
+  const Status status = bytes.ok() ? codec::from_msgpack(*bytes, page) : bytes.status();
+  if (status.ok()) return copy_.apply(page);
+  env::log_event(env_.log(), Level::kWarn, "agent.agentless",
+                 "Failed to read the ages of heartbeats, so TTLs may start again",
+                 {{"path", path_}, {"error", status.message()}});
+}
+
+void SilenceFile::poll_later() {
+  constexpr Duration kMinPause = std::chrono::milliseconds(500), kPerCheck = std::chrono::microseconds(20);
+  timer_->start(kMinPause + kPerCheck * static_cast<std::int64_t>(copy_.size()),
+                [this] { save_if_changed(); });
+}
+
+void SilenceFile::save_if_changed() {
+  const bool is_empty = copy_.size() == 0;
+  // A long TTL can keep a check listed for hours, so time alone causes ever fewer writes.
+  const bool has_changed = copy_.position() != saved_position_ ||
+                           copy_.connected_for() > saved_connected_for_ + saved_connected_for_ / 8;
+  if (is_empty ? !may_exist_ : !has_changed) return poll_later();
+
+  const auto status = std::make_shared<Status>();
+  auto work = [status, page = copy_.snapshot(), &files = env_.files(), path = path_] {
+    *status = page.entries.empty() ? files.remove(path) : files.replace(path, codec::to_msgpack(page));
+    if (page.entries.empty() && status->code() == Code::kNotFound) *status = Status();
+  };
+  const auto done = [this, status, is_empty, position = copy_.position(), time = copy_.connected_for()] {
+    task_.report(*status);
+    may_exist_ = !is_empty || !status->ok();
+    if (status->ok()) {
+      saved_position_ = position;
+      saved_connected_for_ = time;
+    }
+    poll_later();
+  };
+  if (Status begun = writer_->run(std::move(work), done); !begun.ok()) {
+    *status = std::move(begun);
+    done();
+  }
+}
+
+}  // namespace discovery::agentless

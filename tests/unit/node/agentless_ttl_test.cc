@@ -1,0 +1,79 @@
+// TTLs of agentless instances under faults that repeat faster than a TTL lasts.
+
+#include <catch2/catch.hpp>
+
+#include "tests/unit/node/agentless_fleet.h"
+
+namespace discovery::node {
+namespace {
+
+const std::string kSlowTtl = R"("TTL": "20s", "Status": "passing")";
+
+void restart_all(AgentlessFleet& fleet) {
+  for (std::size_t at = 0; at < fleet.size(); ++at) fleet.crash(at);
+  for (std::size_t at = 0; at < fleet.size(); ++at) fleet.restart(at);
+}
+
+TEST_CASE("repeated elections neither keep a dead instance passing nor fail a live one",
+          "[node][agentless]") {
+  const std::string fault = GENERATE("transfer", "leader crashes", "all crash", "only server crashes");
+  CAPTURE(fault);
+  AgentlessFleet fleet({}, fault == "only server crashes" ? 1 : 3);
+  for (const char* id : {"beats", "dead", "registers"}) REQUIRE(fleet.enrol(id, kSlowTtl) == "200 ");
+  for (int round = 1; round <= 13; ++round) {
+    CAPTURE(round);
+    const std::size_t leader = fleet.await_leader();
+    if (fault == "transfer") {
+      REQUIRE_THAT(*fleet.wait_for(fleet.send(0, "POST", "operator/raft/transfer-leader")),
+                   StartsWith("200"));
+    } else if (fault == "leader crashes") {
+      fleet.crash(leader);
+      fleet.restart(leader);
+    } else {
+      restart_all(fleet);
+    }
+    fleet.await_leader();
+    fleet.world.run_for(2s);
+    CHECK_THAT(fleet.health(), Catch::Matchers::Matches(round < 10 ? "ppp" : "p.p"));
+    if (round % 4 == 0) {  // most terms see no heartbeat
+      REQUIRE(fleet.write(0, "agent/check/pass/service:beats") == "200 ");
+      REQUIRE(fleet.enrol("registers", kSlowTtl) == "200 ");
+    }
+    fleet.world.run_for(2s);
+  }
+  CHECK(fleet.health() == "pcp");
+}
+
+TEST_CASE("repeated losses of contact do not keep a dead instance passing", "[node][agentless]") {
+  AgentlessFleet fleet([](agent::Config& config) { config.raft_multiplier = 10; }, 2);
+  for (const char* id : {"beats", "dead"}) REQUIRE(fleet.enrol(id, kSlowTtl) == "200 ");
+  for (int round = 0; round < 5; ++round) {
+    fleet.world.pause(fleet.machine(fleet.follower), 4s);
+    fleet.world.run_for(18s);
+    CHECK(fleet.health().front() == 'p');
+    REQUIRE(fleet.write(0, "agent/check/pass/service:beats") == "200 ");
+  }
+  CHECK(fleet.health() == "pc");
+}
+
+TEST_CASE("the ages of heartbeats are saved only while one is outstanding", "[node][agentless]") {
+  AgentlessFleet fleet({}, 1);
+  const std::string path = "/data/heartbeat-ages";
+  const auto is_saved = [&] { return fleet.machine(0).files().read(path, 1024).ok(); };
+  REQUIRE(fleet.enrol("a", kSlowTtl) == "200 ");
+  CHECK_FALSE(fleet.eventually(is_saved, 5s));
+  restart_all(fleet);
+  CHECK(fleet.eventually(is_saved, 5s));
+  SECTION("until it comes") { REQUIRE(fleet.write(0, "agent/check/pass/service:a") == "200 "); }
+  SECTION("until the instance leaves") { REQUIRE(fleet.write(0, "agent/service/deregister/a") == "200 "); }
+  SECTION("and a damaged file only restarts the TTL") {
+    REQUIRE(fleet.machine(0).files().replace(path, GENERATE("", "\x84\xa4", "text")).ok());
+    restart_all(fleet);
+    CHECK_FALSE(fleet.becomes("c", 19s));
+    CHECK(fleet.becomes("c", 15s));
+  }
+  CHECK(fleet.eventually(std::not_fn(is_saved), 2s));
+}
+
+}  // namespace
+}  // namespace discovery::node
