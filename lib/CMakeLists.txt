@@ -108,7 +108,7 @@ discovery_module(agent/remote_mesh BACKEND DEPENDS base codec env model remote r
 discovery_module(agent/proxycfg BACKEND DEPENDS base codec env hcl model tls)
 discovery_module(agent/diagnosis DEPENDS base model)
 discovery_module(agent/local BACKEND DEPENDS base codec dial env filter gossip hcl health http1 model probes proxycfg)
-discovery_module(agent/agentless BACKEND DEPENDS base codec dial env gossip health local model probes server state)
+discovery_module(agent/agentless BACKEND DEPENDS base codec dial env gossip health local model probes query server state)
 discovery_module(agent/cloud DEPENDS base cloud_access codec dial env http1 nettle tls)
 discovery_module(agent/config BACKEND DEPENDS audit base cloud dial env filter hcl local model os)
 

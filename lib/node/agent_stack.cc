@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "lib/agent/agentless/agentless_agent.h"
+#include "lib/agent/agentless/stall_monitor.h"
 #include "lib/agent/agentless/unchecked.h"
 #include "lib/agent/local/config.h"
 #include "lib/agent/local/event_codec.h"
@@ -158,6 +159,7 @@ class WholeAgent final : public AgentStack {
     if (agentless_) agentless_->stop();
     cluster_checks_.reset();
     unchecked_marker_.reset();
+    stall_monitor_.reset();
     role_->detach();
     pools_.reset();
     events_.reset();
@@ -179,8 +181,10 @@ class WholeAgent final : public AgentStack {
     if (Status status = backups_.load_epoch(); !status.ok()) return status;
     if (Status status = role_->start(); !status.ok()) return status;
     if (cluster_checks_) cluster_checks_->start();
-    if (!cluster_checks_ && components_.server != nullptr)
-      unchecked_marker_.emplace(env_, *components_.server);
+    if (components_.server != nullptr) {
+      if (!cluster_checks_) unchecked_marker_.emplace(env_, *components_.server);
+      stall_monitor_.emplace(env_, *components_.server, cluster_checks_ != nullptr);
+    }
     if (Status status = agent_->load(); !status.ok()) return status;
     registrar_.apply(std::move(initial_.definitions), false);
     agent_->restore();
@@ -512,6 +516,7 @@ class WholeAgent final : public AgentStack {
   std::unique_ptr<agentless::ClusterChecks> cluster_checks_;    // null without agentless.enabled
   const std::unique_ptr<agentless::AgentlessAgent> agentless_;  // likewise
   std::optional<agentless::UncheckedMarker> unchecked_marker_;  // at a server without it
+  std::optional<agentless::StallMonitor> stall_monitor_;        // at every server
   std::unique_ptr<agent::NodeEvents> events_;
   agent::GuardedEvents guarded_events_;
   AuditedAgent audited_agent_;

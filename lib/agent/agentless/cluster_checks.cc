@@ -55,7 +55,7 @@ std::string ClusterChecks::server_of(const model::HealthCheck& check) const {
   if (!found) return {};
   const CheckPlan& plan = prober_->plan();
   if (!found->spec.runs()) return plan.leader;
-  return has_target(found->spec) ? std::string(server_for(check, plan.servers)) : "";
+  return model::has_target(found->spec) ? std::string(server_for(check, plan.servers)) : "";
 }
 
 void ClusterChecks::on_commit(const state::Aftermath& aftermath) {

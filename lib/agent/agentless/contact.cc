@@ -22,6 +22,7 @@ void Contact::advance(Duration now, bool expects_reports) {
   deficit_ = std::max(deficit_ - (silent_from - from) / 2, Duration::zero()) + (now - silent_from);
   if (!is_interrupted()) balanced_at_ = now;
   if (was_reached_ && !is_interrupted() && now >= restored_at_) {
+    connected_at_ = now;
     connected_for_ += std::min(now - from, Roster::kLate);
   }
   if (deficit_ < kOutage && now - balanced_at_ < kLongestDeficit) return;

@@ -33,6 +33,8 @@ class Contact {
   Duration restored_at() const noexcept { return restored_at_; }
   /// The total time in which heartbeats could arrive, without outages and pauses.
   Duration connected_for() const noexcept { return connected_for_; }
+  /// When that time last grew.
+  Duration connected_at() const noexcept { return connected_at_; }
   /// Outages recur, and so delay failures.
   bool is_unreliable() const noexcept;
 
@@ -40,7 +42,7 @@ class Contact {
   Duration advanced_at_, heard_at_, deficit_{}, restored_at_{};
   Duration balanced_at_;  ///< the last time without a deficit
   std::int64_t outages_ = 0;
-  Duration connected_for_{};
+  Duration connected_at_ = advanced_at_, connected_for_{};
   bool was_reached_ = false;
 };
 

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "lib/agent/agentless/external_nodes.h"
+#include "lib/agent/agentless/stall.h"
 #include "lib/agent/agentless/voters.h"
 #include "lib/agent/local/local_state.h"
 #include "lib/foundation/base/deadline.h"
@@ -142,6 +143,11 @@ Async<model::Outcome> Coordinator::carry_out(AgentlessChange change, const Call&
   if (change.report) return take_report(*change.report);
   if (change.verb == AgentlessChange::Verb::kTicket)
     return model::Outcome{.id = codec::to_msgpack(order_.issue(now()))};
+  if (change.verb == AgentlessChange::Verb::kStall) {
+    advance_roster();
+    return model::Outcome{
+        .id = codec::to_msgpack(Stall{now() - contact_.connected_at(), writes_.stalled_for(now())})};
+  }
   if (Status status = complete(change); !status.ok()) return status;
   std::string_view instance = change.id;
   const state::Snapshot state = server_.store().snapshot();
@@ -202,7 +208,7 @@ Async<model::Outcome> Coordinator::register_checks(AgentlessChange change, const
     expiry_.clear(key);
     reaping_.clear(key);
     index_.invalidate(key);
-    entries.push_back(writes_.begin(key));
+    entries.push_back(writes_.begin(key, now()));
   }
   return append(std::move(change), call,
                 [this, entries = std::move(entries), held = *std::move(reservation)](bool committed) mutable {
@@ -227,7 +233,7 @@ Async<model::Outcome> Coordinator::heartbeat(AgentlessChange change, const Call&
   if (!is_news(key, *check->record, {change.status, change.output})) return model::Outcome();
   tracked.written_at = now();
   return append(std::move(change), call,
-                [this, entry = writes_.begin(key)](bool committed) { end_write(entry, committed); });
+                [this, entry = writes_.begin(key, now())](bool committed) { end_write(entry, committed); });
 }
 
 /// The proposal starts at once, so that the log has the order in which this class decided.
@@ -391,6 +397,7 @@ void Coordinator::tick() {
   }
   // Last, so that removals never hold up statuses.
   while (is_due(reaping_) && has_room()) reap(*reaping_.take_due(now()));
+  if (writes_.stalled_for(now()) >= kWriteRetry && has_room()) test_log();
   if (steps > 2 * kMaxOwnWrites) tick_in(Duration::zero());
   if (contact_.is_unreliable() && contact_.is_interrupted()) hand_over();
 }
@@ -418,12 +425,8 @@ void Coordinator::reap(const std::string& key) {
   if (due > times.now) return reaping_.set(key, due);
   reaping_.set(key, now() + kWriteRetry);
   const model::HealthCheck& record = *check->record;
-  // A removal cannot be withdrawn, so it must not wait in a log that does not commit. A transaction that
-  // changes nothing tests the log, and settles the writes that have timed out.
-  if (now() - committed_at_ > 2 * kWriteRetry || !writes_.is_settled(key)) {
-    if (own_writes_ == 0) write({}, {model::CheckOperation{"get", record}}, [](bool) {});
-    return;
-  }
+  // A removal cannot be withdrawn, so it must not wait in a log that does not commit.
+  if (now() - committed_at_ > 2 * kWriteRetry || !writes_.is_settled(key)) return test_log();
   model::ServiceInstance service;
   service.id = record.service_id;
   service.name = record.service_name;
@@ -436,6 +439,14 @@ void Coordinator::reap(const std::string& key) {
                          "Deregistered a service that was critical for too long",
                          {{"node", removed->node.view()}, {"service", removed->service_id.view()}});
         });
+}
+
+/// With a transaction that changes nothing. Its commit settles the writes that have failed or timed out.
+void Coordinator::test_log() {
+  if (own_writes_ > 0) return;
+  model::NodeOperation read{"get", {}};
+  read.node.name = model::kAgentlessNode;
+  write({}, {std::move(read)}, [](bool) {});
 }
 
 void Coordinator::set_status(const std::string& key, const Check& check, const Verdict& verdict) {
@@ -458,7 +469,7 @@ void Coordinator::set_status(const std::string& key, const Check& check, const V
 /// Each is conditional on the record that it was decided from, and servers of every feature level apply it.
 void Coordinator::write(const std::string& key, model::TxnOperations operations,
                         UniqueFunction<void(bool applied)> ended) {
-  WriteLedger::Write entry = writes_.begin(key);
+  WriteLedger::Write entry = writes_.begin(key, now());
   ++own_writes_;
   server_.propose(model::TxnCommand{std::move(operations)}, {})
       .then(lifetime_.guard([this, entry = std::move(entry),
@@ -472,7 +483,7 @@ void Coordinator::write(const std::string& key, model::TxnOperations operations,
 }
 
 void Coordinator::end_write(const WriteLedger::Write& entry, bool committed) {
-  writes_.end(entry, committed);
+  writes_.end(entry, committed, now());
   if (committed) committed_at_ = now();
 }
 

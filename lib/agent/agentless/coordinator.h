@@ -86,6 +86,7 @@ class Coordinator {
   TtlWait::Times ttl_times() const;
   void expire(const std::string& key);
   void reap(const std::string& key);
+  void test_log();
   void set_status(const std::string& key, const Check& check, const Verdict& verdict);
   void set_may_reap(const std::string& key, bool may_reap);
   void write(const std::string& key, model::TxnOperations operations,

@@ -74,7 +74,7 @@ Result<NodeWrites> complete_registration(const state::Snapshot& state, const Pol
       if (Status status = policy.permit(*spec); !status.ok()) return status;
       continue;
     }
-    if (!has_target(*spec)) continue;  // the caller owns its status
+    if (!model::has_target(*spec)) continue;  // the caller owns its status
     const auto& measured = stored->value()->status;
     const bool is_worse =
         check.status != measured && check.status != model::kPassing && measured != model::kCritical;

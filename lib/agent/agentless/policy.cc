@@ -96,11 +96,6 @@ std::size_t Policy::output_limit(const model::CheckSpec& spec) const {
                                   : max_output;
 }
 
-bool has_target(const model::CheckSpec& spec) {
-  return !spec.http.empty() || !spec.tcp.empty() || !spec.udp.empty() || !spec.grpc.empty() ||
-         !spec.h2ping.empty();
-}
-
 Status complete(model::AgentlessChange& change) {
   if (change.verb == model::AgentlessChange::Verb::kUpdateCheck && !model::is_check_status(change.status))
     return invalid_argument("Invalid check status: '" + change.status + "'");

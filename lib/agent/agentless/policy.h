@@ -54,9 +54,6 @@ struct Policy {
   std::size_t output_limit(const model::CheckSpec& spec) const;
 };
 
-/// Whether the check has a network target. Servers run no other probes.
-bool has_target(const model::CheckSpec& spec);
-
 /// Validates a request as an agent would, and fills in its defaults. Idempotent. kInvalidArgument.
 Status complete(model::AgentlessChange& change);
 

@@ -27,7 +27,8 @@ class TtlWait {
 
   /// When to ask again. The TTL has expired unless that is after `times.now`.
   Duration deadline(const Times& times, Duration ttl) {
-    const Duration left = base::deadline_after(ttl, ttl) - (times.connected_for - silent_since_);
+    const Duration left =
+        base::deadline_after(base::deadline_after(silent_since_, ttl), ttl) - times.connected_for;
     if (left <= Duration::zero()) return times.now;
     const Duration due = base::deadline_after(std::max(began_, times.outage_ended), ttl);
     // A failing server may have taken the heartbeat with it.

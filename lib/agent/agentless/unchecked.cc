@@ -22,12 +22,16 @@ bool has_healthy_esm(const state::Snapshot& state) {
                      [&](const auto& instance) { return model::meets_health(query, instance.checks); });
 }
 
+}  // namespace
+
 /// Gossip cannot tell, because it forgets failed servers.
 bool owns_external_checks(const state::Snapshot& state) {
   return state::claims_external_checks(state::agentless_node(state)) && !has_healthy_esm(state);
 }
 
-}  // namespace
+bool has_server_checks(const state::Snapshot& state) {
+  return state::has_agentless_services(state) || owns_external_checks(state);
+}
 
 UncheckedMarker::UncheckedMarker(env::Env& env, server::Server& server)
     : env_(env), server_(server), poll_timer_(env.make_timer()), sweep_timer_(env.make_timer()) {
@@ -50,7 +54,7 @@ void UncheckedMarker::poll() {
 
 /// Followers count too, so that an election among servers without the setting does not restart the time.
 void UncheckedMarker::count_time() {
-  const bool has_checks = !health().ok() || owns_external_checks(server_.store().snapshot());
+  const bool has_checks = has_server_checks(server_.store().snapshot());
   const std::vector<Voter> voters = has_checks ? list_voters(server_) : std::vector<Voter>();
   if (has_checks && (server_.leader() != nullptr || leader_lacks_setting(voters))) {
     unchecked_for_ += kPoll;
@@ -80,7 +84,7 @@ void UncheckedMarker::sweep_slice() {
     if (is_external && !fails_external) return true;
     const auto defined =
         check.status != model::kCritical ? state::find_definition(state, check) : std::nullopt;
-    const bool must_fail = defined && (!is_external || has_target(defined->spec));
+    const bool must_fail = defined && (!is_external || model::has_target(defined->spec));
     if (must_fail) fail(check);
     if (is_external && (must_fail || is_unchecked(check)) && sweep_->status.ok()) {
       sweep_->status = {

@@ -12,6 +12,11 @@
 
 namespace discovery::agentless {
 
+/// Whether external checks depend on the servers: they are not released, and no consul-esm is healthy.
+bool owns_external_checks(const state::Snapshot& state);
+/// Whether that holds, or the state has agentless instances.
+bool has_server_checks(const state::Snapshot& state);
+
 /// The part of a server without `agentless.enabled`. While such servers lead, nothing keeps the statuses
 /// current, so after a while the leader fails the checks; see is_unchecked(). Threads: the loop's.
 class UncheckedMarker {

@@ -87,6 +87,7 @@ void Question::ask() {
   phase_ = Phase::kAsking;
   const bool waits = wait_index_ > 0;
   wait_ = !waits ? Duration::zero() : world_.link.connections().crowded() ? Limits::kTurn : limits().wait;
+  if (waits && latest_) wait_ = model::wait_after(latest_->meta, wait_);
   read.min_index = wait_index_;
   read.wait = wait_;
   if (waits) message = spell(*query_, read, datacenter);
@@ -205,6 +206,7 @@ Question::Step Question::accept(const AnswerHead& head, std::optional<std::size_
   step.meta.epoch = epoch_;
   step.moved = differs || step.fell || step.meta.index > before;
   step.is_due = step.moved || recovers || !latest_->meta.live ||
+                model::is_outdated(step.meta) != model::is_outdated(latest_->meta) ||
                 step.meta.filtered_by_acls != latest_->meta.filtered_by_acls;
   return step;
 }

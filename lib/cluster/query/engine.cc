@@ -12,6 +12,7 @@
 #include "lib/cluster/state/kv.h"
 #include "lib/cluster/state/kv_neighbors.h"
 #include "lib/cluster/state/txn.h"
+#include "lib/model/staleness.h"
 
 namespace discovery::query {
 
@@ -214,6 +215,7 @@ Async<model::Answer> Engine::query(model::Query query, model::Read read, const M
     Result<model::Answer> answer = answer_now(shared, meta);
     const bool answered = !answer.ok() || min_index == 0 || answer->meta.index > min_index;
     keep(shared);
+    if (answered && answer.ok()) frozen_health_.add_age(*answer);
     if (answered) return answer;
   } else if (!shared.flight && shared.waiters.empty()) {
     forget(shared);  // until it is asked for in earnest
@@ -336,7 +338,7 @@ void Engine::land(Shared& shared) {
       woken.push_back(waiter.id);
     } else {
       some_wait = true;
-      if (asked_before) limit_obsolete_wait(waiter, answer->meta.index);
+      if (asked_before) limit_wait(waiter, *answer);
     }
   });
   if (!current && some_wait) launch_or_queue(shared);
@@ -371,6 +373,17 @@ void Engine::end_waits() {
     if (owner_.serves(waiter.consistency)) waiter.min_index = 0;
   }
   invalidate();
+}
+
+void Engine::freeze_health(FrozenHealth::Scope scope, Duration since) {
+  if (!frozen_health_.set(scope, since)) return;
+  for (auto& [id, waiter] : *waiters_) {
+    const AnswerPtr& answer = waiter.shared->answer;
+    if (answer && !model::HealthResults::include(answer->value())) continue;
+    if (!owner_.serves(waiter.consistency)) continue;
+    waiter.min_index = 0;
+    schedule_wake(*waiter.shared);
+  }
 }
 
 void Engine::reroute_unserved() {

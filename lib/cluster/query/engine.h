@@ -27,6 +27,7 @@
 #include <discovery/types.h>
 
 #include "lib/cluster/query/evaluation.h"
+#include "lib/cluster/query/frozen_health.h"
 #include "lib/cluster/state/commit_effects.h"
 #include "lib/cluster/state/reads.h"
 #include "lib/cluster/state/store.h"
@@ -101,6 +102,10 @@ class Engine {
   void reroute_unserved();
   /// Ends the wait of the others. Also supersedes all kept answers, and so the caches made from them.
   void end_waits();
+  /// A change of `scope` ends the waits for health results. Those for a frozen one last model::kMaxLag.
+  void freeze_health(FrozenHealth::Scope scope, Duration since);
+  /// Threads: any.
+  const FrozenHealth& frozen_health() const noexcept { return frozen_health_; }
 
   /// Wakes whom a commit concerns. Answers that it made untrue are marked so before this returns.
   void on_commit(const state::Touched& touched);
@@ -146,6 +151,8 @@ class Engine {
   Waiter& park(Shared& shared, const model::Read& read, const Meta& meta, Done done);
   void wait_at_most(Waiter& waiter, Duration wait);
   void limit_obsolete_wait(Waiter& waiter, Index index);
+  void limit_wait(Waiter& waiter, const model::Answer& answer);
+  void shorten_wait(Waiter& waiter, Duration wait);
   void leave_slot(Waiter& waiter);
   void finish(Waiter& waiter, Result<model::Answer> result);
   void reroute(Waiter& waiter);
@@ -165,6 +172,7 @@ class Engine {
   const state::Store& store_;
   Limits limits_;
   Owner owner_;
+  FrozenHealth frozen_health_{store_, env_.clock()};
   Index restored_at_ = 0;  ///< the index of the last snapshot that was loaded
   Duration restore_time_{};
   std::size_t in_flight_ = 0;  // evaluations that workers have

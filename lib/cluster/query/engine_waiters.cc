@@ -10,6 +10,7 @@
 #include "lib/cluster/query/engine.h"
 #include "lib/cluster/query/shared_question.h"
 #include "lib/foundation/base/jumped_index.h"
+#include "lib/model/staleness.h"
 
 namespace discovery::query {
 namespace {
@@ -49,10 +50,11 @@ void Engine::wait(const Asked& asked, Done done) {
   Result<model::Answer> answer = answer_now(shared, meta);  // a commit may have come since
   if (!answer.ok() || read.min_index == 0 || answer->meta.index > read.min_index) {
     keep(shared);
+    if (answer.ok()) frozen_health_.add_age(*answer);
     return done(std::move(answer));
   }
   use(shared);
-  limit_obsolete_wait(park(shared, read, meta, std::move(done)), answer->meta.index);
+  limit_wait(park(shared, read, meta, std::move(done)), *answer);
 }
 
 void Engine::wait_for_flight(Shared& shared, const model::Read& read, const Meta& meta, Done done) {
@@ -109,7 +111,17 @@ void Engine::limit_obsolete_wait(Waiter& waiter, Index index) {
   const Duration away = now - restore_time_;
   if (waiter.min_index == index && away >= kRecheckPeriod && restored_at_ < base::kJumpedIndex) return;
   const Duration wait = waiter.min_index == index ? std::max(kRecheckWait, away / 4) : kObsoleteWait;
-  if (waiter.due <= now + 2 * wait) return;
+  shorten_wait(waiter, wait);
+}
+
+void Engine::limit_wait(Waiter& waiter, const model::Answer& answer) {
+  limit_obsolete_wait(waiter, answer.meta.index);
+  // The caller's last result may be from before the statuses froze.
+  if (frozen_health_.covers(answer.value())) shorten_wait(waiter, model::kMaxLag);
+}
+
+void Engine::shorten_wait(Waiter& waiter, Duration wait) {
+  if (waiter.due <= env_.clock().monotonic() + 2 * wait) return;
   leave_slot(waiter);
   wait_at_most(waiter, wait);
 }
@@ -128,6 +140,7 @@ void Engine::finish(Waiter& waiter, Result<model::Answer> result) {
   if (unserved) return reroute(waiter);
   Done done = remove(waiter);
   if (result.ok() && owner_.update_meta) owner_.update_meta(result->meta);
+  if (result.ok()) frozen_health_.add_age(*result);
   done(std::move(result));
 }
 

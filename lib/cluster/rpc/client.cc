@@ -334,7 +334,8 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
            if (blocking && ending.again != 0) blocking->renew(ending.again, env_.clock().monotonic());
            Result<model::Answer> answer = answer_in(ending, *method, *asked, edits.get());
            if (!answer.ok()) return done(std::move(answer), ending.again != 0);
-           if (model::is_outdated(answer->meta) && call_as.datacenter == options_.datacenter)
+           if (model::is_outdated(answer->meta) && !model::has_frozen_health(*answer) &&
+               call_as.datacenter == options_.datacenter)
              search_current_server();
            if (blocking && ending.again == 0) {
              if (auto next = blocking->follow_up(*answer, env_.clock().monotonic()))

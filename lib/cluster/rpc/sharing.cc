@@ -151,14 +151,16 @@ void WatchedQuestion::ask_in(Duration delay) {
 }
 
 void WatchedQuestion::ask() {
-  ask_(query_, read_, lifetime_.guard([this, stop = read_.call.stop](Result<model::Answer> answer) {
+  model::Read read = read_;
+  if (latest_) read.wait = model::wait_after(latest_->meta, read.wait);
+  ask_(query_, read, lifetime_.guard([this, stop = read_.call.stop](Result<model::Answer> answer) {
     if (!stop.stop_requested()) on_answer(std::move(answer));
   }));
 }
 
 void WatchedQuestion::on_answer(Result<model::Answer> answer) {
   if (answer.ok() && latest_) {
-    if (Status status = model::check_current(answer->meta, latest_->meta.index); !status.ok()) {
+    if (Status status = model::check_current(*answer, latest_->meta.index); !status.ok()) {
       latest_->meta.last_contact = answer->meta.last_contact;
       latest_->meta.known_leader = answer->meta.known_leader;
       answer = std::move(status);
@@ -184,8 +186,9 @@ void WatchedQuestion::on_answer(Result<model::Answer> answer) {
   if (!polls) read_.min_index = index;
   const bool fell = index < before;
   if (fell) ++epoch_;  // the state was replaced
-  const bool is_new =
-      !latest_ || index != before || recovered || (!polls && !same_rows(query_, *latest_, *answer));
+  const bool is_new = !latest_ || index != before || recovered ||
+                      model::is_outdated(latest_->meta) != model::is_outdated(answer->meta) ||
+                      (!polls && !same_rows(query_, *latest_, *answer));
   Duration delay = polls ? std::max(read_.pace, kPolling) : read_.pace;
   if (is_new) {
     answer->meta.epoch = epoch_;

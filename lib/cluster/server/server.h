@@ -125,6 +125,9 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Async<Unit> catch_up();
   /// Logs a valid command, which is neither authorized nor forwarded.
   Async<model::Outcome> propose(const model::Command& command, const Call& call);
+  void freeze_health(query::FrozenHealth::Scope scope, Duration since) {
+    engine_.freeze_health(scope, since);
+  }
   /// @}
 
   /// How the log stands. Threads: the loop's.
@@ -247,6 +250,8 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Async<model::Answer> forward(model::Query query, model::Read read, Duration hold);
   Async<model::Answer> query_while_lagging(model::Query query, model::Read read);
   Meta current_meta() const;
+  /// Gives a local answer after a read round the metadata of a forwarded one. Threads: any.
+  void mark_current(model::Answer& answer) const;
   query::Engine::Owner engine_owner();
   Contact measure_contact() const;
   void check_contact();

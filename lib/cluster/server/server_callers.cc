@@ -208,8 +208,8 @@ Async<model::Outcome> Server::apply_for_caller(model::Command&& command, const C
       peering != nullptr && peering->change->verb == model::PeeringVerb::kExchangeSecret)
     return apply_here(std::move(command), call);  // a dialer has a secret instead of a token
   if (const auto* agentless = std::get_if<model::AgentlessCommand>(&command);
-      agentless != nullptr && agentless->change->verb == model::AgentlessChange::Verb::kTicket)
-    return apply_here(std::move(command), call);  // it grants nothing, and a follower's token may be outdated
+      agentless != nullptr && agentless->change->needs_no_token())
+    return apply_here(std::move(command), call);
   if (auto* acls = std::get_if<model::AclCommand>(&command)) return change_acls(std::move(*acls), call);
   return base::and_then_at_once<model::Outcome>(
       identify(call.token), [this, command = std::move(command), call](const acl::IdentityPtr& who) mutable {

@@ -86,8 +86,8 @@ Async<model::Answer> Server::query_as_follower(model::Query&& query, model::Read
           const bool current = outcome == ReadRounds::Outcome::kCurrent;
           if (current) held->read.consistency = Consistency::kStale;
           Async<model::Answer> answered = query_for_caller(std::move(held->query), std::move(held->read));
-          answered.then([current, held = std::move(held)](Result<model::Answer> answer) {
-            if (current && answer.ok()) ReadRounds::mark_current(answer->meta);
+          answered.then([this, current, held = std::move(held)](Result<model::Answer> answer) {
+            if (current && answer.ok()) mark_current(*answer);
             held->done(std::move(answer));
           });
         });
@@ -131,6 +131,12 @@ Meta Server::current_meta() const {
   meta.known_leader = !log_->leader_address().empty();
   meta.last_contact = log_->last_contact();
   return meta;
+}
+
+void Server::mark_current(model::Answer& answer) const {
+  answer.meta.known_leader = true;
+  answer.meta.last_contact = {};
+  engine_.frozen_health().add_age(answer);
 }
 
 Async<model::Answer> Server::query_here(model::Query&& query, model::Read&& read, bool own_state) {
@@ -274,7 +280,8 @@ class Server::Watch final : public model::WatchHandle {
       read.call.stop = stop.get_token();
       read.min_index = 0;
       const query::Limits& limits = server.options_.query_limits;
-      read.wait = std::min(read.wait > Duration::zero() ? read.wait : limits.default_wait, limits.max_wait);
+      read.wait = longest_wait =
+          std::min(read.wait > Duration::zero() ? read.wait : limits.default_wait, limits.max_wait);
     }
     Server& server;
     env::Env& env = server.env_;
@@ -282,12 +289,14 @@ class Server::Watch final : public model::WatchHandle {
     model::Query query;
     model::Read read;
     model::Sink* sink;
+    Duration longest_wait{};
     Duration asked_at{};
     std::uint64_t asked_in = 0;  ///< the server's epoch at that time
     std::uint64_t falls = 0;     ///< of the index, by restores that this server had not loaded yet
     Index index = 0;             ///< of the latest answer
     std::uint64_t epoch = 0;     ///< likewise
     std::stop_token revoked;     ///< likewise
+    bool is_outdated = false;    ///< likewise
     std::stop_source stop;
     std::recursive_mutex mutex;
     std::unique_ptr<env::Timer> pause;
@@ -305,12 +314,11 @@ class Server::Watch final : public model::WatchHandle {
 
   static bool has_moved(const State& state, const Meta& meta) {
     return std::max<Index>(meta.index, 1) != state.read.min_index || meta.epoch != state.epoch ||
-           state.revoked.stop_requested();
+           state.revoked.stop_requested() || model::is_outdated(meta) != state.is_outdated;
   }
 
   static void show(const std::shared_ptr<State>& state, Result<model::Answer> answer) {
-    if (Status status = answer.ok() ? model::check_current(answer->meta, state->index) : Status();
-        !status.ok())
+    if (Status status = answer.ok() ? model::check_current(*answer, state->index) : Status(); !status.ok())
       answer = std::move(status);
     const bool moved = answer.ok() && has_moved(*state, answer->meta);
     // After a restore at the leader, the same index may stand for other rows.
@@ -326,6 +334,8 @@ class Server::Watch final : public model::WatchHandle {
         const Index index = std::max<Index>(answer->meta.index, 1);
         if (index < state->index && answer->meta.epoch == state->epoch) ++state->falls;
         state->revoked = answer->revoked;
+        state->is_outdated = model::is_outdated(answer->meta);
+        state->read.wait = model::wait_after(answer->meta, state->longest_wait);
         state->epoch = answer->meta.epoch;
         state->read.min_index = state->index = index;
         answer->meta.epoch += state->falls;

@@ -54,6 +54,11 @@ CheckSpec to_check_spec(const CheckDefinition& definition) {
   return spec;
 }
 
+bool has_target(const CheckSpec& spec) {
+  return !spec.http.empty() || !spec.tcp.empty() || !spec.udp.empty() || !spec.grpc.empty() ||
+         !spec.h2ping.empty();
+}
+
 Status AgentlessChange::not_found() const {
   if (names_check()) return unknown_check(id);
   return verb == Verb::kRegisterCheck ? unknown_service_of_check(id) : unknown_service(id);

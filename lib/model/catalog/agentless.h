@@ -26,6 +26,8 @@ inline constexpr std::string_view kAgentlessHeader = "X-Discovery-Agentless";
 inline constexpr std::string_view kExternalNodeKey = "external-node";
 
 bool marks_external(const Labels& node_meta);
+/// Whether the check has a network target. Servers run no other probes.
+bool has_target(const CheckSpec& spec);
 /// The catalog's form of a probe, and its inverse. The catalog has no thresholds and expectations.
 CheckDefinition to_definition(const CheckSpec& spec);
 CheckSpec to_check_spec(const CheckDefinition& definition);
@@ -112,17 +114,12 @@ struct AgentlessChange {
     kEndMaintenance,
     kReport,  ///< `report`; never logged
     kTicket,  ///< requests a WriteTicket; never logged
+    kStall,   ///< requests an agentless::Stall; never logged
     kUnknown,
   };
-  static constexpr std::array<std::string_view, 9> kVerbNames{"service.register",
-                                                              "service.deregister",
-                                                              "check.register",
-                                                              "check.deregister",
-                                                              "check.update",
-                                                              "maintenance.start",
-                                                              "maintenance.end",
-                                                              "report",
-                                                              "ticket"};
+  static constexpr std::array<std::string_view, 10> kVerbNames{
+      "service.register",  "service.deregister", "check.register", "check.deregister", "check.update",
+      "maintenance.start", "maintenance.end",    "report",         "ticket",           "stall"};
 
   Verb verb = Verb::kUnknown;
   std::string id{};
@@ -141,7 +138,9 @@ struct AgentlessChange {
   }
   bool registers() const { return verb == Verb::kRegisterService || verb == Verb::kRegisterCheck; }
   bool names_check() const { return verb == Verb::kDeregisterCheck || verb == Verb::kUpdateCheck; }
-  bool is_from_server() const { return verb == Verb::kReport || verb == Verb::kTicket; }
+  /// These change and grant nothing, and a follower's token may be outdated.
+  bool needs_no_token() const { return verb == Verb::kTicket || verb == Verb::kStall; }
+  bool is_from_server() const { return verb == Verb::kReport || needs_no_token(); }
   /// An agent's error for an `id` that it does not have.
   Status not_found() const;
 };

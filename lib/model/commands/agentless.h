@@ -33,7 +33,8 @@ struct Traits<AgentlessCommand> : WrittenLocally, AcquiresNoLock, MaySkipLog, St
   static Status permit(const AgentlessCommand& command, const WriteCheck& check) {
     const AgentlessChange& change = *command.change;
     if (Status status = validate(command); !status.ok()) return status;
-    if (change.is_from_server()) return check.write(Resource::kAcl);  // the servers' own token has it
+    if (change.needs_no_token()) return {};
+    if (change.report) return check.write(Resource::kAcl);  // the servers' own token has it
     if (change.service) return check.write(Resource::kService, change.service->name);
     const CheckPtr named = change.names_check() ? check.state.check(kAgentlessNode, change.id) : nullptr;
     if (change.names_check() && !named) return change.not_found();

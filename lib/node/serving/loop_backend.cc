@@ -3,7 +3,6 @@
 #include <new>
 #include <utility>
 
-#include "lib/cluster/server/requests/read_rounds.h"
 #include "lib/foundation/base/and_then.h"
 
 namespace discovery::node {
@@ -109,8 +108,8 @@ void LoopBackend::release(HeldRead& held, bool is_current) {
     return query_main(std::move(held.query), std::move(held.read), false).then(std::move(held.done));
   held.read.consistency = Consistency::kStale;
   query(std::move(held.query), std::move(held.read))
-      .then([done = std::move(held.done)](Result<model::Answer> answer) mutable {
-        if (answer.ok()) server::ReadRounds::mark_current(answer->meta);
+      .then([this, done = std::move(held.done)](Result<model::Answer> answer) mutable {
+        if (answer.ok()) cache_->mark_current(*answer);
         done(std::move(answer));
       });
 }

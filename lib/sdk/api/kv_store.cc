@@ -161,15 +161,17 @@ Async<View<KvPairs>> KVStore::list_page(std::string prefix, KvPage page, Read re
   const Call call = read.call;
   auto work = [core = core_.get(),
                query = model::ListKeysWithValues{std::move(prefix), {std::move(page.after), page.limit}},
-               how = to_model(std::move(read))](const AgentCore::Parts&,
+               how = to_model(std::move(read))](const AgentCore::Parts& parts,
                                                 Completion<View<KvPairs>> done) mutable {
     how.call.stop = done.stop_token();
     how.call.timeout -= done.waited();
-    api::read_page(*core, std::move(query), std::move(how),
-                   [done = std::move(done)](const Result<model::Answer>& answer) mutable {
-                     if (!answer.ok()) return done(answer.status());
-                     done(View<KvPairs>{api::meta_of(*answer), to_pairs(answer->value())});
-                   });
+    api::read_page(
+        *core, std::move(query), std::move(how),
+        [&clock = parts.env->clock(), done = std::move(done)](Result<model::Answer> answer) mutable {
+          if (!answer.ok()) return done(answer.status());
+          api::set_liveness(answer->meta, clock);
+          done(View<KvPairs>{api::meta_of(*answer), to_pairs(answer->value())});
+        });
   };
   return core_->ask<View<KvPairs>>(call, CallKind::kRead, std::move(work), api::CallBudget::kOverhead);
 }

@@ -1,6 +1,16 @@
 #include "lib/sdk/api/reads.h"
 
+#include <chrono>
+
+#include "lib/model/staleness.h"
+
 namespace discovery::api {
+
+void set_liveness(Meta& meta, Clock& clock) {
+  if (!model::is_outdated(meta) || !std::exchange(meta.live, false)) return;
+  meta.as_of =
+      clock.wall() - std::chrono::duration_cast<std::chrono::system_clock::duration>(meta.last_contact);
+}
 
 void start_read(AgentCore& core, model::Query query, model::Read read, Async<model::Answer>::Callback done) {
   if (Views* const views = read.accept_last_known ? core.cluster_views() : nullptr)

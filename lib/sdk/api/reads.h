@@ -26,6 +26,9 @@ inline Meta meta_of(const model::Answer& answer) {
   return meta;
 }
 
+/// A result whose server reports it as outdated is not live.
+void set_liveness(Meta& meta, Clock& clock);
+
 /// Sends a query to the backend, with saved views as a fallback where `read` accepts that. Threads: the
 /// loop's.
 void start_read(AgentCore& core, model::Query query, model::Read read, Async<model::Answer>::Callback done);
@@ -37,13 +40,15 @@ Async<T> read_once(AgentCore& core, model::Query query, model::Read read, Conver
   // An outage fills the queue, and must not keep a lookup from its saved view.
   const bool may_queue = !read.accept_last_known || read.consistency == Consistency::kConsistent;
   auto work = [&core, query = std::make_unique<model::Query>(std::move(query)), read = std::move(read),
-               convert](const AgentCore::Parts&, Completion<T> done) mutable {
+               convert](const AgentCore::Parts& parts, Completion<T> done) mutable {
     read.call.stop = done.stop_token();
     read.call.timeout -= done.waited();
-    start_read(core, std::move(*query), std::move(read),
-               [convert, done = std::move(done)](const Result<model::Answer>& answer) mutable {
-                 answer.ok() ? done(convert(*answer)) : done(answer.status());
-               });
+    start_read(
+        core, std::move(*query), std::move(read),
+        [convert, &clock = parts.env->clock(), done = std::move(done)](Result<model::Answer> answer) mutable {
+          if (answer.ok()) set_liveness(answer->meta, clock);
+          answer.ok() ? done(convert(*answer)) : done(answer.status());
+        });
   };
   return core.ask<T>(call, CallKind::kRead, std::move(work), CallBudget::kOverhead, may_queue);
 }

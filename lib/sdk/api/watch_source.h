@@ -135,7 +135,9 @@ class WatchSource final : public ChannelSource<T>, private model::Sink {
     return absent && before == absent_in_epoch_;
   }
 
-  void on_answer(const model::Answer& answer) override {
+  void on_answer(const model::Answer& received) override {
+    model::Answer answer = received;
+    set_liveness(answer.meta, this->core().parts().env->clock());
     if (is_still_absent(answer)) return;
     this->publish({meta_of(answer), convert_(answer.value())});
   }

@@ -118,30 +118,20 @@ TEST_CASE("a leader that can confirm no failure discards no caller's status", "[
 
 TEST_CASE("results that full disks refuse still count", "[node][agentless]") {
   AgentlessFleet fleet({}, GENERATE(1, 3));
-  const auto set_disks = [&](const env::FileFaults& faults) {
-    for (std::size_t at = 0; at < fleet.size(); ++at) fleet.machine(at).sim_files().set_faults(faults);
-  };
-  const auto fill_disks = [&] {
-    set_disks({.capacity = 0});
-    for (std::size_t bytes = 1U << 18; bytes > 0;) {  // the log's file is preallocated
-      if (fleet.write(fleet.leader, "kv/a", std::string(bytes, 'x')) != "200 true")
-        bytes /= fleet.size() == 1 ? 2 : bytes + 1;
-    }
-  };
   SECTION("so that only instances that stay dead are removed") {
     const std::string reaped = R"(, "DeregisterCriticalServiceAfter": "1m")";
     fleet.target.status = 500;
     REQUIRE(fleet.enrol("probe", kHttpProbe + reaped) == "200 ");
     for (const char* id : {"ttl", "dead"}) REQUIRE(fleet.enrol(id, R"("TTL": "30s")" + reaped) == "200 ");
     fleet.world.run_for(6s);
-    fill_disks();
+    fleet.fill_disks();
     fleet.target.status = 200;
     CHECK(fleet.write(fleet.leader, "agent/check/pass/service:dead") != "200 ");
     for (int beat = 0; beat < 20; ++beat) {
       CHECK(fleet.write(fleet.leader, "agent/check/pass/service:ttl") != "200 ");
       fleet.world.run_for(5s);
     }
-    set_disks({});
+    fleet.free_disks();
     fleet.world.run_for(6s);
     CHECK(fleet.write(fleet.leader, "agent/check/pass/service:ttl") == "200 ");
     CHECK(fleet.health() == "pp");
@@ -149,27 +139,22 @@ TEST_CASE("results that full disks refuse still count", "[node][agentless]") {
   SECTION("and are written without another probe") {
     REQUIRE(fleet.enrol("a", R"("HTTP": "http://10.1.0.1/", "Interval": "2m")") == "200 ");
     REQUIRE(fleet.becomes("p", 121s));
-    fill_disks();
+    fleet.fill_disks();
     fleet.target.status = 500;
     fleet.world.run_for(130s);
-    set_disks({});
+    fleet.free_disks();
     CHECK(fleet.becomes("c", 3s));
   }
 }
 
 TEST_CASE("a write that commits after its timeout overrules no later result", "[node][agentless]") {
   AgentlessFleet fleet;
-  const auto set_followers_disks = [&](const env::FileFaults& faults) {
-    for (const std::size_t step : {1U, 2U})
-      fleet.machine((fleet.leader + step) % 3).sim_files().set_faults(faults);
-  };
   REQUIRE(fleet.enrol("a", R"("TTL": "10m")") == "200 ");
   REQUIRE(fleet.write(fleet.leader, "agent/check/fail/service:a?note=down") == "200 ");
-  set_followers_disks({.capacity = 0});
-  while (fleet.write(fleet.leader, "kv/a", std::string(1U << 18, 'x')) == "200 true") continue;
+  fleet.fill_disks(/*also_of_leader=*/false);
   CHECK_THAT(fleet.write(fleet.leader, "agent/check/pass/service:a"), mentions("may still commit"));
   CHECK(fleet.write(fleet.leader, "agent/check/fail/service:a") != "200 ");
-  set_followers_disks({});
+  fleet.free_disks();
   fleet.world.run_for(5s);
   CHECK(fleet.health() == "c");
 

@@ -45,7 +45,7 @@ inline const std::string kPassingTtl = R"("TTL": "9s", "Status": "passing")";
 struct AgentlessFleet : Fleet {
   explicit AgentlessFleet(const Adjust& adjust = {}, int servers = 3)
       : Fleet(1, servers, [adjust](agent::Config& config) {
-          config.agentless = {.enabled = true, .allowed_networks = {"10.1.0.0/16"}};
+          config.agentless = {.enabled = config.server, .allowed_networks = {"10.1.0.0/16"}};
           if (adjust) adjust(config);
         }) {
     world.run_for(20s);
@@ -115,6 +115,21 @@ struct AgentlessFleet : Fleet {
     config_of(at).agentless.enabled = enabled;
     restart(at);
     world.run_for(20s);
+  }
+
+  void fill_disks(bool also_of_leader = true) {
+    leader = await_leader();
+    for (std::size_t at = 0; at < size(); ++at) {
+      if (config_of(at).server && (at != leader || also_of_leader))
+        machine(at).sim_files().set_faults({.capacity = 0});
+    }
+    const bool is_alone = config_of(0).bootstrap_expect == 1;
+    for (std::size_t bytes = 1U << 18; bytes > 0;) {  // the log's file is preallocated
+      if (write(leader, "kv/a", std::string(bytes, 'x')) != "200 true") bytes = is_alone ? bytes / 2 : 0;
+    }
+  }
+  void free_disks() {
+    for (std::size_t at = 0; at < size(); ++at) machine(at).sim_files().set_faults({});
   }
 
   static constexpr std::size_t kMany = 18;

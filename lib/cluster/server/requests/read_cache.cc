@@ -82,6 +82,7 @@ std::optional<model::Answer> ReadCache::find(model::Query& query, model::Read& r
   model::Answer answer{*meta, kept->second.answer.lock()};
   if (!answer.shared || answer.shared->superseded()) return std::nullopt;
   answer.meta.index = kept->second.index.resolve(snapshot);
+  server_.engine_.frozen_health().add_age(answer);
   if (*caller) answer.revoked = (*caller)->revoked;
   return answer;
 }

@@ -44,6 +44,8 @@ class ReadCache {
   bool needs_read_index(const model::Query& query, const model::Read& read) const;
   /// Calls `done` with whether the state has all that was committed before. Threads: the main loop's.
   void await_read_index(UniqueFunction<void(bool)> done) const;
+  /// For the answer of such a read.
+  void mark_current(model::Answer& answer) const { server_.mark_current(answer); }
 
   /// After the server has answered the read with `answer`. Threads: the main loop's.
   Fill make_fill(const model::Query& query, model::Read read, const model::Answer& answer) const;

@@ -43,11 +43,6 @@ class ReadRounds {
   bool leader_serves_read_index() const;
   /// `done` is never called inside this call.
   void await(Done done);
-  /// Gives a local answer after a round the metadata of a forwarded one.
-  static void mark_current(Meta& meta) {
-    meta.known_leader = true;
-    meta.last_contact = {};
-  }
 
  private:
   bool has_barrier() const;

@@ -1,0 +1,66 @@
+#include "lib/agent/agentless/stall_monitor.h"
+
+#include <algorithm>
+#include <chrono>
+
+#include "lib/agent/agentless/stall.h"
+#include "lib/agent/agentless/unchecked.h"
+#include "lib/cluster/state/agentless.h"
+#include "lib/foundation/codec/msgpack.h"
+#include "lib/model/staleness.h"
+
+namespace discovery::agentless {
+namespace {
+
+using FrozenScope = query::FrozenHealth::Scope;
+
+constexpr Duration kStallPoll = std::chrono::milliseconds(500);
+constexpr Duration kStallTimeout = std::chrono::seconds(1);
+/// HTTP reports the age in whole milliseconds, which must exceed the limit too.
+constexpr Duration kFrozenAge = model::kMaxLag + std::chrono::milliseconds(1);
+
+}  // namespace
+
+StallMonitor::StallMonitor(env::Env& env, server::Server& server, bool has_setting)
+    : env_(env),
+      server_(server),
+      has_setting_(has_setting),
+      current_at_(env.clock().monotonic() - kFrozenAge) {
+  poll_later();
+}
+
+void StallMonitor::poll_later() {
+  timer_->start(kStallPoll, [this] { poll(); });
+}
+
+void StallMonitor::poll() {
+  if (!has_setting_ && !has_server_checks(server_.store().snapshot())) {
+    server_.freeze_health(FrozenScope::kNone, {});
+    return poll_later();
+  }
+  const auto request = std::make_shared<const model::AgentlessChange>(
+      model::AgentlessChange{.verb = model::AgentlessChange::Verb::kStall});
+  server_
+      .apply(model::AgentlessCommand{request},
+             {.token = server_.access().server_token(), .timeout = kStallTimeout})
+      .then(lifetime_.guard([this](const Result<model::Outcome>& reply) { on_reply(reply); }));
+}
+
+void StallMonitor::on_reply(const Result<model::Outcome>& reply) {
+  const Duration now = env_.clock().monotonic();
+  Stall stall;
+  const bool is_answered = reply.ok() && codec::from_msgpack(reply->id.view(), stall).ok();
+  if (is_answered) current_at_ = now - std::max(stall.unreachable_for, stall.uncommitted_for);
+  FrozenScope scope = FrozenScope::kAgentless;
+  if (now - current_at_ < kFrozenAge) {
+    scope = FrozenScope::kNone;
+  } else if (stall.uncommitted_for >= kFrozenAge) {
+    scope = FrozenScope::kAll;
+  } else if (is_answered || owns_external_checks(server_.store().snapshot())) {
+    scope = FrozenScope::kAgentlessAndExternal;
+  }
+  server_.freeze_health(scope, current_at_);
+  poll_later();
+}
+
+}  // namespace discovery::agentless

@@ -1,0 +1,31 @@
+#pragma once
+
+#include <memory>
+
+#include "lib/cluster/server/server.h"
+#include "lib/foundation/base/lifetime.h"
+
+namespace discovery::agentless {
+
+/// Asks the leader whether it keeps the statuses current, and otherwise has this server's health results
+/// report their age. It runs with and without `agentless.enabled`, and sends nothing in a cluster that does
+/// not use the feature. Threads: the loop's.
+class StallMonitor {
+ public:
+  /// The references outlive it. REQUIRES: `server` has started.
+  StallMonitor(env::Env& env, server::Server& server, bool has_setting);
+
+ private:
+  void poll_later();
+  void poll();
+  void on_reply(const Result<model::Outcome>& reply);
+
+  env::Env& env_;
+  server::Server& server_;
+  const bool has_setting_;
+  Duration current_at_;  ///< the last time at which the statuses are known to have been current
+  const std::unique_ptr<env::Timer> timer_ = env_.make_timer();
+  base::Lifetime lifetime_;
+};
+
+}  // namespace discovery::agentless
