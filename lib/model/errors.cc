@@ -112,7 +112,6 @@ KnownClause classify_message(std::string_view text) {
 
 Status no_leader() { return base::failure(Code::kUnavailable, Reason::kNoLeader, "No cluster leader"); }
 Status no_path() { return base::failure(Code::kUnavailable, Reason::kNoPath, "No path to datacenter"); }
-Status agent_stopped() { return {Code::kCancelled, "the agent has stopped"}; }
 
 Status session_not_found(std::string_view id) {
   return {Code::kNotFound, "Session id '" + std::string(id) + "' not found"};

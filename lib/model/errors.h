@@ -11,8 +11,6 @@ namespace discovery::model {
 Status no_leader();
 /// kUnavailable with Consul's message for an unknown datacenter.
 Status no_path();
-/// kCancelled.
-Status agent_stopped();
 /// kNotFound with Consul's message.
 Status session_not_found(std::string_view id);
 /// kInvalidArgument with Consul's message for a change to a prepared query that does not exist.

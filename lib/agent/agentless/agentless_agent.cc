@@ -4,6 +4,7 @@
 
 #include "lib/agent/local/content_hash.h"
 #include "lib/foundation/base/and_then.h"
+#include "lib/foundation/base/stopped.h"
 #include "lib/model/agent/agent_terms.h"
 #include "lib/model/errors.h"
 
@@ -116,13 +117,13 @@ template <class T>
 Async<T> AgentlessAgent::read(const Call& call, std::function<Async<T>(const Reader&)> look) {
   auto as_caller = [this, life = lifetime_.token(),
                     look = std::move(look)](acl::IdentityPtr who) -> Async<T> {
-    if (life.expired()) return model::agent_stopped();
+    if (life.expired()) return base::agent_stopped();
     return look({parts_.server.store().snapshot(), std::move(who), parts_.conceal});
   };
   return base::and_then<T>(parts_.server.catch_up(),
                            [this, life = lifetime_.token(), token = call.token,
                             next = std::move(as_caller)](Unit) mutable -> Async<T> {
-                             if (life.expired()) return model::agent_stopped();
+                             if (life.expired()) return base::agent_stopped();
                              return base::and_then<T>(parts_.server.identify(token), std::move(next));
                            });
 }
@@ -184,7 +185,7 @@ Async<model::AgentService> AgentlessAgent::service(std::string id, std::string h
     return base::and_then<Found>(
         parts_.server.ask_itself(std::move(instances), std::move(blocking)),
         [this, life = lifetime_.token(), id, call](const model::Answer&) -> Async<Found> {
-          if (life.expired()) return model::agent_stopped();
+          if (life.expired()) return base::agent_stopped();
           return this->service(id, {}, {}, call);
         });
   });
@@ -242,7 +243,7 @@ Async<std::vector<model::Member>> AgentlessAgent::members(bool wan, std::string 
 }
 
 Async<bool> AgentlessAgent::hides_some(Listing listing, const Call& call) {
-  if (lifetime_.token().expired()) return model::agent_stopped();  // a list was being rendered
+  if (lifetime_.token().expired()) return base::agent_stopped();  // a list was being rendered
   if (listing != Listing::kServices && listing != Listing::kChecks)
     return parts_.guarded_own.hides_some(listing, call);
   return read<bool>(call, [this, listing, call](const Reader& reader) -> Async<bool> {

@@ -8,6 +8,7 @@
 #include "lib/agent/agentless/write_order.h"
 #include "lib/foundation/base/deadline.h"
 #include "lib/foundation/base/reason.h"
+#include "lib/foundation/base/stopped.h"
 #include "lib/foundation/codec/msgpack.h"
 #include "lib/model/errors.h"
 
@@ -41,7 +42,7 @@ ChangeSender::ChangeSender(env::Env& env, server::Server& server, model::Backend
     : env_(env), server_(server), backend_(backend) {}
 
 void ChangeSender::send(model::AgentlessChange change, model::WaitingCall call, Done done) {
-  if (lifetime_.token().expired()) return done(model::agent_stopped());
+  if (lifetime_.token().expired()) return done(base::agent_stopped());
   const Duration deadline =
       call.timeout > Duration::zero() ? base::deadline_after(now(), call.timeout) : Duration::max();
   enqueue({std::move(change), std::move(call), std::move(done), deadline, now()});
@@ -50,9 +51,9 @@ void ChangeSender::send(model::AgentlessChange change, model::WaitingCall call, 
 void ChangeSender::stop() {
   lifetime_.end();
   for (Batch& batch : std::exchange(batches_, {})) {
-    for (Pending& pending : batch.changes) pending.end(model::agent_stopped());
+    for (Pending& pending : batch.changes) pending.end(base::agent_stopped());
   }
-  for (Pending& pending : std::exchange(confirming_, {})) pending.end(model::agent_stopped());
+  for (Pending& pending : std::exchange(confirming_, {})) pending.end(base::agent_stopped());
 }
 
 void ChangeSender::enqueue(Pending pending) {
@@ -79,7 +80,7 @@ void ChangeSender::on_ticket(Batches::iterator batch, const Result<model::Outcom
   const base::Lifetime::Token life = lifetime_.token();
   for (Pending& pending : changes) {
     if (life.expired()) {
-      pending.end(model::agent_stopped());
+      pending.end(base::agent_stopped());
     } else if (status.ok()) {
       pending.change.ticket = ticket;
       confirm_caller(std::move(pending));
@@ -117,7 +118,7 @@ void ChangeSender::forward(Pending pending, bool is_caller_waiting) {
   applied.then([this, life = lifetime_.token(),
                 pending = std::move(pending)](const Result<model::Outcome>& reply) mutable {
     if (!life.expired()) return on_reply(std::move(pending), reply);
-    pending.end(reply.ok() && reply->id == kTicketRefused ? model::agent_stopped() : reply.status());
+    pending.end(reply.ok() && reply->id == kTicketRefused ? base::agent_stopped() : reply.status());
   });
 }
 

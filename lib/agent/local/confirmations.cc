@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "lib/foundation/base/stopped.h"
+
 namespace discovery::agent {
 
 Confirmations::Confirmations(env::Env& env, AntiEntropy& sync) : env_(env), sync_(sync) {
@@ -13,8 +15,7 @@ Confirmations::Confirmations(env::Env& env, AntiEntropy& sync) : env_(env), sync
 
 Confirmations::~Confirmations() {
   sync_.on_settled(nullptr);
-  for (auto& [number, waiter] : std::exchange(waiters_, {}))
-    waiter.done({Code::kCancelled, "the agent has stopped"});
+  for (auto& [number, waiter] : std::exchange(waiters_, {})) waiter.done(base::agent_stopped());
 }
 
 Status Confirmations::explain(Status failure) const {

@@ -17,6 +17,7 @@
 #include "lib/foundation/base/deadline.h"
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/reason.h"
+#include "lib/foundation/base/stopped.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/loop_tasks.h"
 
@@ -317,11 +318,9 @@ RemoteAgent::~RemoteAgent() = default;
 
 template <class T, class Work>
 Async<T> RemoteAgent::on_loop(Work work) {
-  return env::on_loop<T>(
-      impl_->env(), std::weak_ptr<const void>(impl_), Status(Code::kCancelled, "the agent has stopped"),
-      [impl = impl_.get(), work = std::move(work)](typename Async<T>::Callback done) mutable {
-        work(*impl, std::move(done));
-      });
+  return env::on_loop<T>(impl_->env(), std::weak_ptr<const void>(impl_), base::agent_stopped(),
+                         [impl = impl_.get(), work = std::move(work)](
+                             typename Async<T>::Callback done) mutable { work(*impl, std::move(done)); });
 }
 
 Async<Unit> RemoteAgent::register_service(model::ServiceSpec spec, model::WaitingCall call) {

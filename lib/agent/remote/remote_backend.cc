@@ -17,6 +17,7 @@
 #include "lib/foundation/base/digest.h"
 #include "lib/foundation/base/encoding.h"
 #include "lib/foundation/base/reason.h"
+#include "lib/foundation/base/stopped.h"
 #include "lib/foundation/codec/json_reader.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/loop_tasks.h"
@@ -506,11 +507,9 @@ Status RemoteBackend::set_credentials(const Options& options) { return impl_->se
 
 template <class T, class Work>
 Async<T> RemoteBackend::on_loop(Work work) {
-  return env::on_loop<T>(
-      impl_->env(), std::weak_ptr<const void>(impl_), Status(Code::kCancelled, "the agent has stopped"),
-      [impl = impl_.get(), work = std::move(work)](typename Async<T>::Callback done) mutable {
-        work(*impl, std::move(done));
-      });
+  return env::on_loop<T>(impl_->env(), std::weak_ptr<const void>(impl_), base::agent_stopped(),
+                         [impl = impl_.get(), work = std::move(work)](
+                             typename Async<T>::Callback done) mutable { work(*impl, std::move(done)); });
 }
 
 Async<model::Outcome> RemoteBackend::apply(model::Command command, Call call) {

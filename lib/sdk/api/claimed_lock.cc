@@ -40,7 +40,7 @@ class ClaimRun final : public Attached, public std::enable_shared_from_this<Clai
     reserve_key();
   }
 
-  void end() override { stop({Code::kCancelled, "the agent has stopped"}, Undo::kNo); }
+  void end() override { stop(agent_stopped(), Undo::kNo); }
 
   void release(Completion<Unit> done) {
     if (!alive()) {

@@ -169,7 +169,7 @@ Acquisition::~Acquisition() {
 
 void Acquisition::end() {
   const auto self = shared_from_this();  // what it waits for holds it, and is cancelled
-  fail({Code::kCancelled, "the agent has stopped"});
+  fail(agent_stopped());
 }
 
 void Acquisition::begin(const std::string& reserved, const std::string& datacenter, WaitObserver observer) {

@@ -30,7 +30,7 @@ class PageRead final : public std::enable_shared_from_this<PageRead> {
   static constexpr int kAttempts = 5;
 
   void ask(model::Query query, void (PageRead::*next)(const model::Answer&)) {
-    if (!core_->attached()) return done_(Status(Code::kCancelled, "the agent has stopped"));
+    if (!core_->attached()) return done_(agent_stopped());
     start_read(*core_, std::move(query), read_,
                [self = shared_from_this(), next](const Result<model::Answer>& answer) {
                  if (!answer.ok()) return self->done_(answer.status());

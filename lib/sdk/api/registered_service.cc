@@ -129,7 +129,7 @@ Status RegisteredService::report(Health health, std::string text, std::string_vi
             .update_check(std::move(check), std::string(status_word(health)), std::move(text), self->call())
             .then(forget_result);
       });
-  return begun ? Status() : Status(Code::kCancelled, "the agent has stopped");
+  return begun ? Status() : agent_stopped();
 }
 
 /// Calls `work(local, completion)` on the loop, if the id is still this one's.

@@ -14,6 +14,7 @@
 #include <discovery/types.h>
 
 #include "lib/foundation/base/exiting.h"
+#include "lib/foundation/base/stopped.h"
 #include "lib/foundation/env/env.h"
 #include "lib/sdk/runtime/call_budget.h"
 #include "lib/sdk/runtime/call_gate.h"
@@ -30,7 +31,7 @@ enum class CallKind : std::uint8_t {
 
 class LoopCore;
 
-inline Status agent_stopped() { return {Code::kCancelled, "the agent has stopped"}; }
+using base::agent_stopped;
 
 /// A callback of the host has thrown, right now: the log is told. `core` may be null.
 void report_thrown(const LoopCore* core) noexcept;

@@ -173,8 +173,10 @@ void Leader::register_self() {
     return registering_->start(kRetry, [this] { register_self(); });
   // A restored node may hold this name. With gossip, Membership replaces it.
   std::optional<model::Command> failure =
-      fail_replaced_node(state_.snapshot(), options_.self.node, options_.self.id, options_.self.datacenter);
-  if (failure && !membership_)
+      membership_ ? std::nullopt
+                  : fail_replaced_node(state_.snapshot(), options_.self.node, options_.self.id,
+                                       options_.self.datacenter);
+  if (failure)
     propose(*std::move(failure)).then([](const Result<model::Outcome>&) {});  // the next one reports
   propose(options_.self).then([this](const Result<model::Outcome>& outcome) {
     registration_task_.report(outcome.status());
