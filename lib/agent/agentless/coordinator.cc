@@ -97,11 +97,11 @@ void Coordinator::on_check(const std::string& key, const Check* check) {
 
   const bool can_expire =
       check->spec.ttl > Duration::zero() && !(has_failed(record) && entry->second.may_reap);
-  if (!can_expire) {
-    end_silence(entry->second);
-  } else if (added && check->defined <= inherited_up_to_ && !silences_.is_sealed()) {
+  if (!can_expire || !entry->second.is_listed(record)) end_silence(entry->second);
+  if (can_expire && added && check->defined <= inherited_up_to_ && !silences_.is_sealed() &&
+      record.status != model::kCritical) {
     resume_ttl(key, check->spec.ttl);
-  } else if (!expiry_.contains(key)) {
+  } else if (can_expire && !expiry_.contains(key)) {
     renew_ttl(key, check->spec.ttl);
   }
   if (!is_reapable(*check) || !entry->second.may_reap) {
@@ -123,10 +123,10 @@ void Coordinator::renew_ttl(const std::string& key, Duration ttl) {
 void Coordinator::resume_ttl(const std::string& key, Duration ttl) {
   Tracked& tracked = tracked_.at(key);
   tracked.listed_as = fingerprint(*tracked.record);
-  const Duration before = inherited_.silence_of(tracked.listed_as);
-  silences_.add(tracked.listed_as, before);
-  tracked.ttl = {now(), -before};
-  expiry_.set(key, tracked.ttl.deadline(ttl_times(), ttl));
+  tracked.silent_before = inherited_.silence_of(tracked.listed_as);
+  silences_.add(tracked.listed_as, tracked.silent_before);
+  tracked.ttl = {now(), contact_.connected_for()};
+  expiry_.set(key, base::deadline_after(now(), std::max(ttl - tracked.silent_before, Duration::zero())));
 }
 
 void Coordinator::end_silence(Tracked& tracked) {
@@ -223,8 +223,9 @@ Async<model::Outcome> Coordinator::heartbeat(AgentlessChange change, const Call&
   const std::optional<Check> check = index_.find(key);
   if (!check || check->spec.ttl <= Duration::zero()) return model::check_has_no_ttl(change.id);
   order_.note(change, check->record->service_id, now());
-  change.output =
-      policy_.discard_output ? "" : health::cut_output(change.output, policy_.output_limit(check->spec));
+  change.output = policy_.discard_output ? ""
+                                         : health::cut_output(state::without_overdue_mark(change.output),
+                                                              policy_.output_limit(check->spec));
   renew_ttl(key, check->spec.ttl);
   Tracked& tracked = tracked_.at(key);
   tracked.removal.note_heartbeat(now());
@@ -324,7 +325,8 @@ bool Coordinator::is_news(const std::string& key, const model::HealthCheck& reco
                           const Verdict& verdict) const {
   if (record.status != verdict.status || !writes_.is_settled(key)) return true;
   if (record.output == verdict.output) return false;
-  const bool is_first = record.index.modify == record.index.create || is_unchecked(record);
+  const bool is_first =
+      record.index.modify == record.index.create || is_unchecked(record) || state::is_overdue(record);
   return is_first || now() - tracked_.at(key).written_at >= policy_.output_interval;
 }
 
@@ -402,16 +404,36 @@ void Coordinator::tick() {
   if (contact_.is_unreliable() && contact_.is_interrupted()) hand_over();
 }
 
+/// Returns false if the TTL has ended. A silence over several terms takes a TTL until the overdue mark, and
+/// another from there.
+bool Coordinator::postpone_expiry(const std::string& key, const Check& check) {
+  Tracked& tracked = tracked_.at(key);
+  const model::HealthCheck& record = *check.record;
+  Duration due = tracked.ttl.deadline(ttl_times(), check.spec.ttl);
+  if (due <= now()) return false;
+  if (tracked.silent_before > Duration::zero() && tracked.is_listed(record)) {
+    Duration left = check.spec.ttl - tracked.silent_before - contact_.connected_for();
+    if (left <= Duration::zero()) {
+      if (state::is_overdue(record)) return false;
+      if (!writes_.is_in_flight(key))
+        set_status(key, check, {record.status.str(), std::string(state::kOverdueMark) + record.output.str()});
+      left = kWriteRetry;
+    }
+    due = std::min(due, base::deadline_after(now(), std::max(left, kTick)));
+  }
+  expiry_.set(key, due);
+  return true;
+}
+
 void Coordinator::expire(const std::string& key) {
   const std::optional<Check> check = find_tracked(key);
-  Tracked& tracked = tracked_.at(key);
-  if (!check || (has_failed(*check->record) && tracked.may_reap)) return;
-  if (const Duration due = tracked.ttl.deadline(ttl_times(), check->spec.ttl); due > now())
-    return expiry_.set(key, due);
+  if (!check || (has_failed(*check->record) && tracked_.at(key).may_reap)) return;
+  if (postpone_expiry(key, *check)) return;
   set_may_reap(key, true);
   expiry_.set(key, now() + kWriteRetry);
   if (writes_.is_in_flight(key) || has_failed(*check->record)) return;
-  const std::string_view last_output = is_unchecked(*check->record) ? "" : check->record->output.view();
+  const std::string_view last_output =
+      is_unchecked(*check->record) ? "" : state::without_overdue_mark(check->record->output.view());
   set_status(
       key, *check,
       {std::string(model::kCritical), policy_.discard_output ? "" : health::expired_output(last_output)});

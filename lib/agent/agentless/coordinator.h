@@ -64,8 +64,13 @@ class Coordinator {
     RemovalWait removal{};
     TtlWait ttl{};
     std::uint64_t listed_as = 0;  ///< in `silences_`; 0 if it is not
+    Duration silent_before{};     ///< that version of its record, in earlier terms
     /// Its latest verdict or heartbeat is an unrestricted failure, whether or not that could be written.
     bool may_reap = false;
+
+    bool is_listed(const model::HealthCheck& version) const {
+      return listed_as != 0 && listed_as == fingerprint(version);
+    }
   };
 
   Async<model::Outcome> register_checks(model::AgentlessChange change, const Call& call);
@@ -84,6 +89,7 @@ class Coordinator {
   void resume_ttl(const std::string& key, Duration ttl);
   void end_silence(Tracked& tracked);
   TtlWait::Times ttl_times() const;
+  bool postpone_expiry(const std::string& key, const Check& check);
   void expire(const std::string& key);
   void reap(const std::string& key);
   void test_log();

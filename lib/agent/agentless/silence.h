@@ -3,7 +3,8 @@
 /// \file
 /// Tells the next leader for how long each TTL check has had no heartbeat, without writing to the log. Only
 /// checks without a heartbeat in the current term are listed, so a stable cluster exchanges nothing. All
-/// times are the leader's connected time; see Contact::connected_for(). Pure.
+/// times are the leader's connected time; see Contact::connected_for().
+/// A copy can miss a heartbeat, so it fails only a check that has state::kOverdueMark. Pure.
 
 #include <cstddef>
 #include <cstdint>

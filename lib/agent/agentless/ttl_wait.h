@@ -10,8 +10,8 @@
 
 namespace discovery::agentless {
 
-/// The leader's wait for a check's next heartbeat. It is prolonged while one may have been lost, but never
-/// beyond two TTLs of connected time; see Contact::connected_for(). Pure.
+/// The leader's wait for a check's next heartbeat, within one term. It is prolonged while one may have been
+/// lost, but never beyond two TTLs of connected time; see Contact::connected_for(). Pure.
 class TtlWait {
  public:
   struct Times {
@@ -22,7 +22,7 @@ class TtlWait {
   };
 
   TtlWait() = default;
-  /// `silent_since` is in connected time, and negative if the silence began under an earlier leader.
+  /// `silent_since` is in connected time.
   TtlWait(Duration now, Duration silent_since) : began_(now), silent_since_(silent_since) {}
 
   /// When to ask again. The TTL has expired unless that is after `times.now`.

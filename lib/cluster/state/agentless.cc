@@ -54,7 +54,7 @@ Status define_check(Transaction& tx, const model::ServiceInstance& service, cons
   if (const model::CheckPtr before = agentless_check(tx, spec.id)) {
     if (Status status = check_id_holder(*before, service.id); !status.ok()) return status;
     if (kind != model::CheckKind::kMaintenance) check.status = before->status;
-    check.output = before->output;
+    check.output = without_overdue_mark(before->output.view());
   }
   store_definition(tx, spec);
   return write_agentless_check(tx, std::move(check));
@@ -150,6 +150,11 @@ std::optional<model::CheckSpec> external_probe(const model::HealthCheck& check) 
   spec.ttl = {};
   spec.id = check.check_id.str();
   return spec;
+}
+
+std::string_view without_overdue_mark(std::string_view output) {
+  while (output.starts_with(kOverdueMark)) output.remove_prefix(kOverdueMark.size());
+  return output;
 }
 
 std::optional<DefinedCheck> find_definition(const Snapshot& state, const model::HealthCheck& check) {

@@ -45,6 +45,13 @@ model::ServicePtr agentless_target(const auto& state, const model::AgentlessChan
 /// @}
 
 bool is_agentless(const model::HealthCheck& check);
+/// Begins the output of a TTL check that seems to have had no heartbeat for a TTL, over several terms. Every
+/// heartbeat or registration removes it through the log, so it proves that none has been acknowledged since.
+inline constexpr std::string_view kOverdueMark = "Heartbeat overdue. ";
+inline bool is_overdue(const model::HealthCheck& check) {
+  return check.output.view().starts_with(kOverdueMark);
+}
+std::string_view without_overdue_mark(std::string_view output);
 bool has_agentless_services(const Snapshot& state);
 /// Whether external checks depend on the servers, given the agentless node or null. The node shows that
 /// servers have run them, and the operator can release them in its metadata.

@@ -44,6 +44,40 @@ TEST_CASE("repeated elections neither keep a dead instance passing nor fail a li
   CHECK(fleet.health() == "pcp");
 }
 
+TEST_CASE("an acknowledged heartbeat lasts its TTL, even if the next leader never learns of it",
+          "[node][agentless]") {
+  const bool registers = GENERATE(false, true);
+  AgentlessFleet fleet({}, GENERATE(1, 3));
+  CAPTURE(registers, fleet.size());
+  REQUIRE(fleet.enrol("a", kSlowTtl) == "200 ");
+  for (int round = 0; round < 8; ++round) {
+    REQUIRE((registers ? fleet.enrol("a", kSlowTtl) : fleet.write(0, "agent/check/pass/service:a")) ==
+            "200 ");
+    const Duration expires = fleet.world.now() + 20s;
+    restart_all(fleet);
+    REQUIRE_FALSE(fleet.becomes("c", expires - fleet.world.now()));
+  }
+}
+
+TEST_CASE("outdated ages of heartbeats shorten no TTL", "[node][agentless]") {
+  AgentlessFleet fleet({}, 1);
+  const std::string path = "/data/heartbeat-ages";
+  REQUIRE(fleet.enrol("a", kSlowTtl) == "200 ");
+  for (int terms = GENERATE(2, 4); terms > 0; --terms) {
+    restart_all(fleet);
+    fleet.world.run_for(9s);
+  }
+  const Result<std::string> outdated = fleet.machine(0).files().read(path, 1024);
+  REQUIRE(outdated.ok());
+  REQUIRE(fleet.write(0, "agent/check/pass/service:a") == "200 ");
+  CHECK_THAT(fleet.read(0, "health/checks/web"), !mentions("overdue"));
+  REQUIRE(fleet.machine(0).files().replace(path, *outdated).ok());
+  restart_all(fleet);
+  CHECK_FALSE(fleet.becomes("c", 19s));
+  CHECK(fleet.becomes("c", 15s));
+  CHECK_THAT(fleet.read(0, "health/checks/web"), mentions(R"("Output":"TTL expired")"));
+}
+
 TEST_CASE("repeated losses of contact do not keep a dead instance passing", "[node][agentless]") {
   AgentlessFleet fleet([](agent::Config& config) { config.raft_multiplier = 10; }, 2);
   for (const char* id : {"beats", "dead"}) REQUIRE(fleet.enrol(id, kSlowTtl) == "200 ");

@@ -59,10 +59,10 @@ TEST_CASE("a copy follows the journal through lost replies and restarts", "[agen
 }
 
 TEST_CASE("a TTL is prolonged for at most two TTLs of connected time", "[agentless]") {
-  TtlWait wait(100s, -12s);
-  CHECK(wait.deadline({100s, 0s, 0s, 100s}, 10s) == 108s);
-  CHECK(wait.deadline({108s, 1s, 107s, 108s}, 10s) == 115s);
-  CHECK(wait.deadline({115s, 8s, 107s, 115s}, 10s) == 115s);
+  TtlWait wait(100s, 0s);
+  CHECK(wait.deadline({100s, 12s, 0s, 100s}, 10s) == 108s);
+  CHECK(wait.deadline({108s, 13s, 107s, 108s}, 10s) == 115s);
+  CHECK(wait.deadline({115s, 20s, 107s, 115s}, 10s) == 115s);
   CHECK(wait.deadline({115s, 8s, 107s, 115s}, Duration::max()) > 100000h);
 }
 
