@@ -21,6 +21,12 @@ inline constexpr Duration kMaxLag = std::chrono::seconds(3);
 /// Whether a result comes from a state that is not current.
 inline bool is_outdated(const Meta& meta) { return meta.last_contact > kMaxLag; }
 
+/// When a result that was `received` at that time was last known to be current.
+inline std::chrono::system_clock::time_point confirmed_at(const Meta& meta,
+                                                          std::chrono::system_clock::time_point received) {
+  return received - std::chrono::duration_cast<std::chrono::system_clock::duration>(meta.last_contact);
+}
+
 template <class... Lists>
 struct ResultTypes {
   static bool include(const Value& value) { return (std::holds_alternative<Lists>(value) || ...); }
@@ -29,8 +35,9 @@ struct ResultTypes {
 using HealthResults =
     ResultTypes<Checks, CheckServiceNodes, NodeDetails, GatewayInstances, QueryExecutions, Topologies>;
 
-/// Whether a result is outdated because the leader does not keep its statuses current. No other server has a
-/// better one, so a watch shows it with its age, and goes on.
+/// Whether a result may be outdated only because the leader does not keep its statuses current. Then no
+/// server has a better one, so a watch shows it with its age, and goes on. That of a lagging server can look
+/// the same.
 inline bool has_frozen_health(const Answer& answer) {
   return is_outdated(answer.meta) && answer.meta.known_leader && HealthResults::include(answer.value());
 }
@@ -51,7 +58,8 @@ inline Status check_current(const Meta& meta, Index shown) {
 }
 
 inline Status check_current(const Answer& answer, Index shown) {
-  return has_frozen_health(answer) ? Status() : check_current(answer.meta, shown);
+  return has_frozen_health(answer) && answer.meta.index == shown ? Status()
+                                                                 : check_current(answer.meta, shown);
 }
 
 }  // namespace discovery::model

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Watches show the current state or an error, and lock delays hold, across restores and faults. Needs root and cc.
 
-    tests/e2e/lasting_watches.py [--daemon PATH] [--consul PATH] [--keep] [SCENARIO...]
+    tests/e2e/lasting_watches.py [--daemon PATH] [--consul PATH] [--firewall] [--keep] [SCENARIO...]
 """
 
 import argparse
@@ -30,7 +30,7 @@ from harness.agent import DAEMON
 from harness.check import Run, eventually, expect, step, until
 from harness.cluster import DEFAULT_DENY, ROOT_TOKEN, SERVERS, agent_flags, call, healthy_leader, run_scenarios, wait_for
 from harness.network import attempt, connect
-from harness.process import Process
+from harness.process import Process, run
 
 CLIENT = "127.0.0.21"
 ERROR = "an error"
@@ -225,6 +225,51 @@ def full_disk():
         expect("the last contact with max_stale", headers["X-Consul-LastContact"], "0")
 
 
+@contextlib.contextmanager
+def closed_rpc_ports(*addresses):
+    """These servers can still call the others, so a leader stays in office."""
+    rule = f"OUTPUT -p tcp -d {','.join(addresses)} --dport 8300 -j REJECT --reject-with tcp-reset".split()
+    run("iptables", "-A", *rule)
+    try:
+        yield
+    finally:
+        run("iptables", "-D", *rule)
+
+
+def is_aged(address, path):
+    return int(attempt(address, "GET", f"/v1/{path}?stale").headers.get("X-Consul-LastContact", 0)) > 3000
+
+
+def lagging_server():
+    _, (leader, full, other) = start_on_faulty_disks()
+    write(leader, "catalog/register", {"Node": "host", "Address": "127.0.0.99", "Service": {"Service": "web"}})
+    with closed_rpc_ports(leader, other):
+        start(CLIENT)
+        wait_for("the client uses the remaining server", lambda: call(CLIENT, "health/service/web?stale"), WITHIN)
+    expect("the leader", healthy_leader(), leader)
+    with closed_rpc_ports(leader), step("a client that reads only health leaves a server that can neither follow nor forward"):
+        (Run.folder / f"{full}.disk").write_text("full")
+        wait_for("it lags", lambda: write(leader, "kv/filler") and is_aged(full, "kv/filler"), WITHIN)
+        write(leader, "catalog/deregister", {"Node": "host"})
+        until("the instances", lambda: call(CLIENT, "health/service/web?stale"), [], WITHIN)
+        until("the instances at that server", lambda: len(call(full, "health/service/web?stale") or []), 1, WITHIN)
+
+
+def frozen_statuses():
+    settings = 'agentless { enabled = true } performance { rpc_hold_timeout = "1m", event_loops = 3 }'
+    _, (leader, follower, _) = start_cluster(flags=[f"-hcl={settings}"])
+    instance = {"Name": "web", "Address": "127.0.0.99", "Check": {"TTL": "1h", "Status": "passing"}}
+    until("the registration", lambda: attempt(leader, "PUT", "/v1/agent/service/register", instance).status, 200)
+
+    def are_aged():
+        return {is_aged(at, "health/service/web") for at in (leader, follower) * 6}
+
+    until("the statuses are current", are_aged, {False})
+    with closed_rpc_ports(leader), step("every loop reports the age while no heartbeat can reach the leader"):
+        until("the statuses are frozen", are_aged, {True})
+    until("the statuses are current again", are_aged, {False}, WITHIN)
+
+
 def lost_quorum():
     processes, (leader, *followers) = start_cluster()
     write(leader, "kv/key", "old")
@@ -332,11 +377,12 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--daemon", type=os.path.abspath, default=DAEMON)
     parser.add_argument("--consul", type=os.path.abspath, help="adds the scenario restore_at_consul")
+    parser.add_argument("--firewall", action="store_true", help="adds the scenarios that need iptables")
     parser.add_argument("--keep", action="store_true", help="keep logs and data")
     parser.add_argument("scenarios", nargs="*")
     parser.parse_args(namespace=options)
     scenarios = [restore_during_pause, restore, full_disk, revoked_token, lost_quorum, hung_server, concurrent_acquire,
-                 delay_and_restart, rebuild]
+                 delay_and_restart, rebuild, *([lagging_server, frozen_statuses] if options.firewall else [])]
     by_name = {each.__name__: each for each in scenarios + ([restore_at_consul] if options.consul else [])}
     return run_scenarios(options.scenarios or by_name, lambda name: by_name[name](), options.keep)
 

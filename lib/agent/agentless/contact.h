@@ -33,8 +33,10 @@ class Contact {
   Duration restored_at() const noexcept { return restored_at_; }
   /// The total time in which heartbeats could arrive, without outages and pauses.
   Duration connected_for() const noexcept { return connected_for_; }
-  /// When that time last grew.
-  Duration connected_at() const noexcept { return connected_at_; }
+  /// Since the last report. While outages recur, the reports between them do not count.
+  Duration unreachable_for() const noexcept {
+    return advanced_at_ - (is_unreliable() ? connected_at_ : heard_at_);
+  }
   /// Outages recur, and so delay failures.
   bool is_unreliable() const noexcept;
 

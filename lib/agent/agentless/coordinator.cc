@@ -146,7 +146,7 @@ Async<model::Outcome> Coordinator::carry_out(AgentlessChange change, const Call&
   if (change.verb == AgentlessChange::Verb::kStall) {
     advance_roster();
     return model::Outcome{
-        .id = codec::to_msgpack(Stall{now() - contact_.connected_at(), writes_.stalled_for(now())})};
+        .id = codec::to_msgpack(Stall{contact_.unreachable_for(), writes_.stalled_for(now())})};
   }
   if (Status status = complete(change); !status.ok()) return status;
   std::string_view instance = change.id;

@@ -3,9 +3,7 @@
 #include <algorithm>
 #include <chrono>
 
-#include "lib/agent/agentless/stall.h"
 #include "lib/agent/agentless/unchecked.h"
-#include "lib/cluster/state/agentless.h"
 #include "lib/foundation/codec/msgpack.h"
 #include "lib/model/staleness.h"
 
@@ -26,7 +24,8 @@ StallMonitor::StallMonitor(env::Env& env, server::Server& server, bool has_setti
       server_(server),
       has_setting_(has_setting),
       current_at_(env.clock().monotonic() - kFrozenAge) {
-  poll_later();
+  server_.freeze_health(FrozenScope::kAgentlessAndExternal, current_at_);
+  timer_->start(Duration::zero(), [this] { poll(); });
 }
 
 void StallMonitor::poll_later() {
@@ -35,9 +34,10 @@ void StallMonitor::poll_later() {
 
 void StallMonitor::poll() {
   if (!has_setting_ && !has_server_checks(server_.store().snapshot())) {
-    server_.freeze_health(FrozenScope::kNone, {});
+    if (server_.has_caught_up()) server_.freeze_health(FrozenScope::kNone, {});
     return poll_later();
   }
+  await_reply();
   const auto request = std::make_shared<const model::AgentlessChange>(
       model::AgentlessChange{.verb = model::AgentlessChange::Verb::kStall});
   server_
@@ -46,21 +46,33 @@ void StallMonitor::poll() {
       .then(lifetime_.guard([this](const Result<model::Outcome>& reply) { on_reply(reply); }));
 }
 
+/// A request that finds no leader is held for longer than its timeout.
+void StallMonitor::await_reply() {
+  timer_->start(kStallTimeout, [this] {
+    publish(std::nullopt);
+    await_reply();
+  });
+}
+
 void StallMonitor::on_reply(const Result<model::Outcome>& reply) {
-  const Duration now = env_.clock().monotonic();
   Stall stall;
   const bool is_answered = reply.ok() && codec::from_msgpack(reply->id.view(), stall).ok();
-  if (is_answered) current_at_ = now - std::max(stall.unreachable_for, stall.uncommitted_for);
-  FrozenScope scope = FrozenScope::kAgentless;
+  publish(is_answered ? std::optional(stall) : std::nullopt);
+  poll_later();
+}
+
+void StallMonitor::publish(const std::optional<Stall>& stall) {
+  const Duration now = env_.clock().monotonic();
+  if (stall) current_at_ = now - std::max(stall->unreachable_for, stall->uncommitted_for);
+  FrozenScope scope = FrozenScope::kAgentlessAndExternal;
   if (now - current_at_ < kFrozenAge) {
     scope = FrozenScope::kNone;
-  } else if (stall.uncommitted_for >= kFrozenAge) {
+  } else if (stall && stall->uncommitted_for >= kFrozenAge) {
     scope = FrozenScope::kAll;
-  } else if (is_answered || owns_external_checks(server_.store().snapshot())) {
-    scope = FrozenScope::kAgentlessAndExternal;
+  } else if (!stall && has_healthy_esm(server_.store().snapshot())) {
+    scope = FrozenScope::kAgentless;
   }
   server_.freeze_health(scope, current_at_);
-  poll_later();
 }
 
 }  // namespace discovery::agentless

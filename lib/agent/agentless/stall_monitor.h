@@ -1,7 +1,9 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 
+#include "lib/agent/agentless/stall.h"
 #include "lib/cluster/server/server.h"
 #include "lib/foundation/base/lifetime.h"
 
@@ -18,7 +20,10 @@ class StallMonitor {
  private:
   void poll_later();
   void poll();
+  void await_reply();
   void on_reply(const Result<model::Outcome>& reply);
+  /// `stall` is empty if the leader has not answered.
+  void publish(const std::optional<Stall>& stall);
 
   env::Env& env_;
   server::Server& server_;

@@ -11,7 +11,6 @@
 #include "lib/foundation/env/log_tap.h"
 
 namespace discovery::agentless {
-namespace {
 
 bool has_healthy_esm(const state::Snapshot& state) {
   model::ListServiceHealth query;
@@ -21,8 +20,6 @@ bool has_healthy_esm(const state::Snapshot& state) {
   return std::any_of(instances.begin(), instances.end(),
                      [&](const auto& instance) { return model::meets_health(query, instance.checks); });
 }
-
-}  // namespace
 
 /// Gossip cannot tell, because it forgets failed servers.
 bool owns_external_checks(const state::Snapshot& state) {

@@ -12,6 +12,7 @@
 
 namespace discovery::agentless {
 
+bool has_healthy_esm(const state::Snapshot& state);
 /// Whether external checks depend on the servers: they are not released, and no consul-esm is healthy.
 bool owns_external_checks(const state::Snapshot& state);
 /// Whether that holds, or the state has agentless instances.

@@ -120,7 +120,8 @@ void Question::on_update(Subscription::Update update) {
   const std::optional<std::size_t> digest =
       update.whole ? std::optional(digest_of(*update.json, update.result->value())) : std::nullopt;
   const Step step = accept({update.meta, true}, digest, update.edited, update.first && update.whole);
-  save({env().clock().wall(), update.meta.index, 200, std::move(update.json), update.meta.filtered_by_acls});
+  save({model::confirmed_at(update.meta, env().clock().wall()), update.meta.index, 200,
+        std::move(update.json), update.meta.filtered_by_acls});
   if (latest_ && latest_->shared != update.result) latest_->shared->supersede();
   if (step.is_due) return show({step.meta, std::move(update.result)});
   latest_->shared = std::move(update.result);
@@ -173,7 +174,7 @@ void Question::on_ending(Ending ending) {
       !outdated.ok())
     return fail(outdated);
   phase_ = Phase::kDecoding;
-  KeptAnswer raw{env().clock().wall(), head.meta.index, response.status,
+  KeptAnswer raw{model::confirmed_at(head.meta, env().clock().wall()), head.meta.index, response.status,
                  std::make_shared<const std::string>(std::move(response.body)), head.meta.filtered_by_acls};
   const auto body = raw.body;
   const int status = raw.status;

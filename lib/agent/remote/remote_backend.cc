@@ -24,6 +24,7 @@
 #include "lib/model/errors.h"
 #include "lib/model/kv/history.h"
 #include "lib/model/kv/session.h"
+#include "lib/model/staleness.h"
 
 namespace discovery::remote {
 namespace {
@@ -379,7 +380,7 @@ class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
     const bool early = asking->shortened && head.has_index && head.meta.index == asking->read.min_index;
     if (early && asking->until > now()) return ask(asking);
     if (!decoding_) return asking->answer(Status(Code::kCancelled, "the agent is stopping"));
-    KeptAnswer raw{env_.clock().wall(), head.meta.index, response.status,
+    KeptAnswer raw{model::confirmed_at(head.meta, env_.clock().wall()), head.meta.index, response.status,
                    std::make_shared<const std::string>(std::move(response.body)), head.meta.filtered_by_acls};
     const auto body = raw.body;
     const int status = raw.status;

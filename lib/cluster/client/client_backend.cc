@@ -7,6 +7,7 @@
 #include "lib/foundation/base/and_then.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/loop_tasks.h"
+#include "lib/model/staleness.h"
 
 namespace discovery::client {
 namespace {
@@ -212,7 +213,7 @@ ClientBackend::Known* ClientBackend::find(const std::string& key) {
 model::Answer ClientBackend::aged(const Known& known) const {
   model::Answer answer = known.answer;
   answer.meta.live = answer.meta.known_leader = false;
-  answer.meta.as_of = known.as_of;
+  answer.meta.as_of = model::confirmed_at(answer.meta, known.as_of);
   answer.meta.last_contact += env_.clock().monotonic() - known.at;
   return answer;
 }

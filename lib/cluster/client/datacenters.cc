@@ -9,6 +9,7 @@
 #include "lib/foundation/env/loop_tasks.h"
 #include "lib/model/catalog/prepared_query.h"
 #include "lib/model/errors.h"
+#include "lib/model/staleness.h"
 
 namespace discovery::client {
 namespace {
@@ -196,6 +197,8 @@ void Datacenters::ask_next(const std::shared_ptr<Failover>& failover) {
   failover->read.call.datacenter = target.peer.empty() ? target.datacenter : options_.own;
   query(failover->query, failover->read).then([this, failover](const Result<model::Answer>& answer) {
     if (answer.status().code() == Code::kCancelled) return failover->done(answer);
+    if (answer.ok() && model::is_outdated(answer->meta))
+      failover->meta.last_contact = std::max(failover->meta.last_contact, answer->meta.last_contact);
     if (answer.ok()) failover->found = *std::get<model::QueryExecutions>(answer->value()).front();
     ask_next(failover);
   });

@@ -12,7 +12,6 @@
 #include "lib/cluster/state/kv.h"
 #include "lib/cluster/state/kv_neighbors.h"
 #include "lib/cluster/state/txn.h"
-#include "lib/model/staleness.h"
 
 namespace discovery::query {
 
@@ -376,13 +375,16 @@ void Engine::end_waits() {
 }
 
 void Engine::freeze_health(FrozenHealth::Scope scope, Duration since) {
-  if (!frozen_health_.set(scope, since)) return;
-  for (auto& [id, waiter] : *waiters_) {
-    const AnswerPtr& answer = waiter.shared->answer;
-    if (answer && !model::HealthResults::include(answer->value())) continue;
-    if (!owner_.serves(waiter.consistency)) continue;
-    waiter.min_index = 0;
-    schedule_wake(*waiter.shared);
+  const FrozenHealth::Scope before = frozen_health_.set(scope, since);
+  if (before == scope) return;
+  for (const auto& [canonical, shared] : shared_) {
+    if (shared->waiters.empty() || !shared->answer) continue;  // wake() or land() tests the next answer
+    const model::Value& value = shared->answer->value();
+    if (frozen_health_.covers(before, value) == frozen_health_.covers(scope, value)) continue;
+    shared->waiters.for_each([&](Waiter& waiter) {
+      if (owner_.serves(waiter.consistency)) waiter.min_index = 0;
+    });
+    schedule_wake(*shared);
   }
 }
 

@@ -102,7 +102,7 @@ class Engine {
   void reroute_unserved();
   /// Ends the wait of the others. Also supersedes all kept answers, and so the caches made from them.
   void end_waits();
-  /// A change of `scope` ends the waits for health results. Those for a frozen one last model::kMaxLag.
+  /// Ends the waits for results that freeze or resume. Those for a frozen one last model::kMaxLag.
   void freeze_health(FrozenHealth::Scope scope, Duration since);
   /// Threads: any.
   const FrozenHealth& frozen_health() const noexcept { return frozen_health_; }

@@ -203,8 +203,9 @@ void Engine::wake(Shared& shared) {
   if (!shared.answer && takes_long(shared)) return launch_or_queue(shared);
   const Result<model::Answer> answer = answer_now(shared, Meta());
   std::vector<std::uint64_t> woken;
+  const bool is_frozen = answer.ok() && frozen_health_.covers(answer->value());
   shared.waiters.for_each([&](const Waiter& waiter) {
-    if (!answer.ok() || waiter.wants(answer->meta.index)) woken.push_back(waiter.id);
+    if (!answer.ok() || is_frozen || waiter.wants(answer->meta.index)) woken.push_back(waiter.id);
   });
   hand_out(answer, std::move(woken));
 }

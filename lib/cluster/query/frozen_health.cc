@@ -41,12 +41,13 @@ struct ListsServerCheck {
 
 }  // namespace
 
-bool FrozenHealth::covers(const model::Value& value) const {
-  const Scope scope = scope_;
+bool FrozenHealth::covers(Scope scope, const model::Value& value) const {
   if (scope == Scope::kNone || !model::HealthResults::include(value)) return false;
   if (scope == Scope::kAll) return true;
   const state::Snapshot state = store_.snapshot();
-  return ListsServerCheck{state, scope == Scope::kAgentlessAndExternal}.in(value, model::HealthResults());
+  const model::NodePtr node = state::agentless_node(state);
+  const bool includes_external = scope == Scope::kAgentlessAndExternal && state::claims_external_checks(node);
+  return node && ListsServerCheck{state, includes_external}.in(value, model::HealthResults());
 }
 
 void FrozenHealth::add_age(model::Answer& answer) const {

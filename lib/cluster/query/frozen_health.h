@@ -17,19 +17,20 @@ class FrozenHealth {
   enum class Scope : std::uint8_t {
     kNone,
     kAgentless,             ///< results that list such a check, unless it is critical
-    kAgentlessAndExternal,  ///< likewise
+    kAgentlessAndExternal,  ///< likewise, unless the external checks are released
     kAll,                   ///< also those that may omit a recovered instance
   };
 
   /// The arguments outlive it.
   FrozenHealth(const state::Store& store, Clock& clock) : store_(store), clock_(clock) {}
 
-  /// `since` is monotonic. Returns whether the scope has changed.
-  bool set(Scope scope, Duration since) {
+  /// `since` is monotonic. Returns the previous scope.
+  Scope set(Scope scope, Duration since) {
     if (scope != Scope::kNone) since_ = since;
-    return scope_.exchange(scope) != scope;
+    return scope_.exchange(scope);
   }
-  bool covers(const model::Value& value) const;
+  bool covers(const model::Value& value) const { return covers(scope_, value); }
+  bool covers(Scope scope, const model::Value& value) const;
   /// Raises Meta::last_contact to the age of the statuses, if they are frozen.
   void add_age(model::Answer& answer) const;
 

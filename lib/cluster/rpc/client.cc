@@ -43,6 +43,7 @@ constexpr Duration kLeaderKnown = std::chrono::minutes(1);
 constexpr Duration kLeaderPatience = std::chrono::seconds(1);
 /// The timeout and the least interval of probes for a server with a current state.
 constexpr Duration kSearchInterval = std::chrono::seconds(1);
+constexpr Duration kFrozenSearch = std::chrono::seconds(10);  ///< usually no server is better
 /// How long a server that did not respond stays behind the others in a new list.
 constexpr Duration kUnreachablePeriod = std::chrono::minutes(1);
 /// A client with this many writes per kSearchInterval prefers the leader. A cluster commits too few for many
@@ -334,9 +335,8 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
            if (blocking && ending.again != 0) blocking->renew(ending.again, env_.clock().monotonic());
            Result<model::Answer> answer = answer_in(ending, *method, *asked, edits.get());
            if (!answer.ok()) return done(std::move(answer), ending.again != 0);
-           if (model::is_outdated(answer->meta) && !model::has_frozen_health(*answer) &&
-               call_as.datacenter == options_.datacenter)
-             search_current_server();
+           if (model::is_outdated(answer->meta) && call_as.datacenter == options_.datacenter)
+             search_current_server(model::has_frozen_health(*answer) ? kFrozenSearch : kSearchInterval);
            if (blocking && ending.again == 0) {
              if (auto next = blocking->follow_up(*answer, env_.clock().monotonic()))
                return query_by_method(false, model::Query(*asked), *std::move(next), std::move(done));
@@ -589,10 +589,10 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     if (leader != server() && !search_ && std::ranges::count(servers_, leader) > 0) move_if_current(leader);
   }
 
-  void search_current_server() {
+  void search_current_server(Duration pause) {
     const Duration now = env_.clock().monotonic();
     if (servers_.size() < 2 || now < next_search_) return;
-    next_search_ = now + kSearchInterval;
+    next_search_ = now + pause;
     move_if_current(servers_[1 + searches_++ % (servers_.size() - 1)]);
   }
 

@@ -177,7 +177,7 @@ void WatchedQuestion::on_answer(Result<model::Answer> answer) {
     if (is_news) tell([&](model::Sink& sink) { sink.on_error(answer.status()); });
     return;
   }
-  answered_at_ = env_.clock().wall();
+  answered_at_ = model::confirmed_at(answer->meta, env_.clock().wall());
   const bool recovered = std::exchange(failures_, 0) > 0;
   const Index before = latest_ ? latest_->meta.index : 0;
   const bool polls = std::holds_alternative<model::ExecutePreparedQuery>(query_);

@@ -125,6 +125,8 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Async<Unit> catch_up();
   /// Logs a valid command, which is neither authorized nor forwarded.
   Async<model::Outcome> propose(const model::Command& command, const Call& call);
+  /// See PublishedState::caught_up.
+  bool has_caught_up() const noexcept { return published_.caught_up; }
   void freeze_health(query::FrozenHealth::Scope scope, Duration since) {
     engine_.freeze_health(scope, since);
   }

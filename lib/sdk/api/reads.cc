@@ -1,15 +1,12 @@
 #include "lib/sdk/api/reads.h"
 
-#include <chrono>
-
 #include "lib/model/staleness.h"
 
 namespace discovery::api {
 
 void set_liveness(Meta& meta, Clock& clock) {
   if (!model::is_outdated(meta) || !std::exchange(meta.live, false)) return;
-  meta.as_of =
-      clock.wall() - std::chrono::duration_cast<std::chrono::system_clock::duration>(meta.last_contact);
+  meta.as_of = model::confirmed_at(meta, clock.wall());
 }
 
 void start_read(AgentCore& core, model::Query query, model::Read read, Async<model::Answer>::Callback done) {

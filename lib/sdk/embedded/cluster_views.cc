@@ -5,6 +5,7 @@
 
 #include "lib/model/errors.h"
 #include "lib/model/permission_watch.h"
+#include "lib/model/staleness.h"
 
 namespace discovery::api {
 namespace {
@@ -42,7 +43,9 @@ class ClusterViews::Watched final : public model::WatchHandle, private model::Si
     model::Answer view = *last_;
     if (!live && view.meta.live) {
       view.meta.live = view.meta.known_leader = false;
-      view.meta.as_of = is_local_ ? std::max(confirmed_at_, views_.leader_seen_) : confirmed_at_;
+      view.meta.as_of = is_local_ && !model::is_outdated(view.meta)
+                            ? std::max(confirmed_at_, views_.leader_seen_)
+                            : confirmed_at_;
     }
     sink_.on_answer(view);
     const bool was_live = std::exchange(live_, live);
@@ -57,8 +60,7 @@ class ClusterViews::Watched final : public model::WatchHandle, private model::Si
     last_ = answer;
     undelivered_ = true;
     failure_ = {};
-    confirmed_at_ = views_.env_.clock().wall() -
-                    std::chrono::duration_cast<std::chrono::system_clock::duration>(answer.meta.last_contact);
+    confirmed_at_ = model::confirmed_at(answer.meta, views_.env_.clock().wall());
     views_.record(query_, read_, answer);
     // Either the outage is over or the result comes from a cache. The probe decides, and delivers it.
     lacks_leader() ? views_.probe_in(Duration::zero()) : refresh();
@@ -173,7 +175,8 @@ void ClusterViews::record(const model::Query& query, const model::Read& read,
                ? saved_->clear()
                : saved_->remove(key_of(query, read));
   }
-  if (!result.ok() || !result->meta.live || !result->meta.known_leader) return;
+  if (!result.ok() || !result->meta.live || !result->meta.known_leader || model::is_outdated(result->meta))
+    return;
   saved_->note_token(read.call.token);
   model::Read caller;
   caller.call.token = read.call.token;

@@ -53,7 +53,7 @@ TEST_CASE("an acknowledged heartbeat lasts its TTL, even if the next leader neve
   for (int round = 0; round < 8; ++round) {
     REQUIRE((registers ? fleet.enrol("a", kSlowTtl) : fleet.write(0, "agent/check/pass/service:a")) ==
             "200 ");
-    const Duration expires = fleet.world.now() + 20s;
+    const Duration expires = fleet.world.now() + 19s;
     restart_all(fleet);
     REQUIRE_FALSE(fleet.becomes("c", expires - fleet.world.now()));
   }

@@ -2,6 +2,7 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/model/staleness.h"
 #include "tests/unit/node/agentless_fleet.h"
 #include "tests/unit/sdk/api/fleet_host.h"
 
@@ -90,13 +91,66 @@ TEST_CASE("an instance that no server checks is not listed as live", "[outage][a
   CHECK(fleet.eventually([&] { return both_show(0, true); }, 90s));
 }
 
-TEST_CASE("an election leaves health live", "[outage][agentless]") {
+TEST_CASE("frozen statuses keep their age on every way to a caller", "[outage][agentless]") {
   node::AgentlessFleet fleet;
+  fleet.enrol_many();
+  const auto freeze = [&] {
+    fleet.fill_disks();
+    fleet.target.status = 500;
+    fleet.world.run_for(40s);
+  };
+  SECTION("through a failover") {
+    const FleetHost host(fleet, fleet.add_datacenter("dc2"));
+    fleet.world.run_for(20s);
+    REQUIRE_THAT(
+        *fleet.wait_for(fleet.send(
+            3, "POST", "query",
+            R"({"Name": "q", "Service": {"Service": "web", "Failover": {"Datacenters": ["dc1"]}}})")),
+        Catch::StartsWith("200"));
+    CHECK(value_of(fleet, host.registry().execute("q")).meta.live);
+    freeze();
+    CHECK_FALSE(value_of(fleet, host.registry().execute("q")).meta.live);
+  }
+  SECTION("after a restart") {
+    for (std::size_t at = 0; at < 3; ++at) fleet.restart_with_setting(at, false);
+    const std::size_t restarted = (fleet.await_leader() + 1) % 3;
+    fleet.crash(restarted);
+    fleet.restart(restarted);
+    for (int read = 0; read < 100; ++read, fleet.world.run_for(20ms))
+      REQUIRE(fleet.checks(restarted).meta.last_contact > 3s);
+  }
+  SECTION("in a saved view") {
+    AgentOptions options{.mode = Mode::kRemote, .remote_urls = {"http://s1:8500"}};
+    options.data_dir = "/data";
+    const auto host = GENERATE(false, true)
+                          ? host_in(fleet, "client")
+                          : std::make_unique<FleetHost>(fleet.world.add_env("host"), options);
+    auto web = host->registry().watch("web");
+    value_of(fleet, web.first());
+    freeze();
+    const auto latest = value_of(fleet, host->registry().find("web")).meta.as_of + 5s;
+    for (std::size_t at = 0; at < 3; ++at) fleet.crash(at);
+    fleet.world.run_for(1min);
+    CHECK(web.latest().meta.as_of < latest);
+    CHECK(value_of(fleet, host->registry().find("web")).meta.as_of < latest);
+  }
+}
+
+TEST_CASE("a watch does not go back to older statuses", "[outage]") {
+  const model::Answer outdated{{.index = 22, .last_contact = 4s, .known_leader = true},
+                               std::make_shared<const model::SharedAnswer>(model::Checks())};
+  CHECK(model::check_current(outdated, 22).ok());
+  CHECK(model::check_current(outdated, 85).code() == Code::kUnavailable);
+}
+
+TEST_CASE("an election or a short pause leaves health live", "[outage][agentless]") {
+  const bool pauses = GENERATE(false, true);
+  node::AgentlessFleet fleet([=](agent::Config& config) { config.raft_multiplier = pauses ? 10 : 1; });
   fleet.enrol_many();
   const FleetHost host(fleet, fleet.follower);
   auto web = host.registry().watch("web");
   REQUIRE(value_of(fleet, web.first()).meta.live);
-  fleet.crash(fleet.leader);
+  pauses ? fleet.world.pause(fleet.machine(fleet.leader), 2s) : fleet.crash(fleet.leader);
   CHECK_FALSE(fleet.eventually([&] { return !web.latest().meta.live; }, 20s));
 }
 
