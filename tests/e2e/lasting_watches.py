@@ -249,10 +249,12 @@ def lagging_server():
     expect("the leader", healthy_leader(), leader)
     with closed_rpc_ports(leader), step("a client that reads only health leaves a server that can neither follow nor forward"):
         (Run.folder / f"{full}.disk").write_text("full")
-        wait_for("it lags", lambda: write(leader, "kv/filler") and is_aged(full, "kv/filler"), WITHIN)
+        for _ in range(60):  # it applies what it has received without storing it
+            write(leader, "kv/filler", "f" * 400_000)
         write(leader, "catalog/deregister", {"Node": "host"})
         until("the instances", lambda: call(CLIENT, "health/service/web?stale"), [], WITHIN)
-        until("the instances at that server", lambda: len(call(full, "health/service/web?stale") or []), 1, WITHIN)
+        reply = attempt(full, "GET", "/v1/health/service/web?stale")
+        expect("that server still has the instance", "127.0.0.99" in reply.text, seen=reply)
 
 
 def frozen_statuses():
