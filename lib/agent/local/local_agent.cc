@@ -7,6 +7,7 @@
 #include <type_traits>
 
 #include "lib/agent/local/local_proxies.h"
+#include "lib/foundation/base/stopped.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/log_tap.h"
 #include "lib/foundation/env/loop_tasks.h"
@@ -21,8 +22,6 @@ using model::CheckPtr;
 using model::Member;
 
 namespace {
-
-Status stopped() { return {Code::kCancelled, "the agent has stopped"}; }
 
 /// Compiles a filter for one of the agent's lists, of so many rows. The one of checks reports errors without
 /// the usual introduction. kResourceExhausted: its regular expressions might keep the loop from others.
@@ -91,7 +90,7 @@ NodeAgent::NodeAgent(env::Env& env, model::Backend& backend, AgentIdentity ident
 
 NodeAgent::~NodeAgent() {
   lifetime_.end();
-  for (auto& [key, waiter] : std::exchange(waiters_, {})) waiter.done(stopped());
+  for (auto& [key, waiter] : std::exchange(waiters_, {})) waiter.done(base::agent_stopped());
 }
 
 LocalState::Options NodeAgent::state_options() {
@@ -125,7 +124,7 @@ LocalState::Options NodeAgent::state_options() {
 
 template <class T, class F>
 Async<T> NodeAgent::on_loop(F work) {
-  return env::on_loop<T>(env_, lifetime_.token(), stopped(), std::move(work));
+  return env::on_loop<T>(env_, lifetime_.token(), base::agent_stopped(), std::move(work));
 }
 
 template <class F>

@@ -313,7 +313,7 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
     if (!open_) notify_soon();
   }
   bool disconnected() const noexcept override { return !open_; }
-  /// An earlier reset of the stream precedes the reply to a ping, wherever it is queued.
+  /// A reset of the stream that the client has already sent precedes its reply to a ping.
   void confirm_client(http1::ClientCallback done) override {
     on_confirmed_ = std::move(done);
     if (!open_) return notify_soon();
