@@ -27,6 +27,11 @@ inline std::chrono::system_clock::time_point confirmed_at(const Meta& meta,
   return received - std::chrono::duration_cast<std::chrono::system_clock::duration>(meta.last_contact);
 }
 
+/// For a kept result that is shown again, `age` after confirmed_at(). A current one stays current.
+inline void update_age(Meta& meta, Duration age) {
+  if (is_outdated(meta)) meta.last_contact = std::max(meta.last_contact, age);
+}
+
 template <class... Lists>
 struct ResultTypes {
   static bool include(const Value& value) { return (std::holds_alternative<Lists>(value) || ...); }

@@ -22,7 +22,7 @@ ClusterChecks::ClusterChecks(env::Env& env, server::Server& server, Options opti
 ClusterChecks::~ClusterChecks() { server_.set_checks(nullptr); }
 
 void ClusterChecks::start() {
-  on_restore();
+  reload();
   takeover_.emplace(env_, server_, options_.node_name, [this] {
     return env_.clock().monotonic() - prober_->plan_received_at() < Roster::kLate;
   });
@@ -62,8 +62,14 @@ void ClusterChecks::on_commit(const state::Aftermath& aftermath) {
   for (const std::string& key : aftermath.defined_checks) index_.invalidate(key);
 }
 
-/// In the state of another cluster, the same index may stand for another definition.
 void ClusterChecks::on_restore() {
+  // A restore can bring back an overdue mark. The snapshot that a server loads at its start cannot.
+  if (server_.has_caught_up()) silences_ = {};
+  reload();
+}
+
+/// In the state of another cluster, the same index may stand for another definition.
+void ClusterChecks::reload() {
   prober_.emplace(env_, server_, index_, options_.policy, silences_, options_.node_name, options_.checker);
   index_.reload();
 }

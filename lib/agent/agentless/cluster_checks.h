@@ -39,6 +39,7 @@ class ClusterChecks final : private server::ServerChecks {
   std::string server_of(const model::HealthCheck& check) const;
 
  private:
+  void reload();
   void on_commit(const state::Aftermath& aftermath) override;
   void on_restore() override;
   void lead(bool leads) override;

@@ -33,10 +33,8 @@ class Contact {
   Duration restored_at() const noexcept { return restored_at_; }
   /// The total time in which heartbeats could arrive, without outages and pauses.
   Duration connected_for() const noexcept { return connected_for_; }
-  /// Since the last report. While outages recur, the reports between them do not count.
-  Duration unreachable_for() const noexcept {
-    return advanced_at_ - (is_unreliable() ? connected_at_ : heard_at_);
-  }
+  /// Since that time last grew. No TTL ends meanwhile, even if some reports arrive.
+  Duration unreachable_for() const noexcept { return advanced_at_ - connected_at_; }
   /// Outages recur, and so delay failures.
   bool is_unreliable() const noexcept;
 

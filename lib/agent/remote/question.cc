@@ -63,6 +63,7 @@ void Question::start() {
 
 void Question::add(const WatchingPtr& watching) {
   watchers_.push_back(watching);
+  if (latest_) model::update_age(latest_->meta, env().clock().wall() - heard_at_);
   const std::lock_guard lock(watching->mutex);
   if (watching->sink != nullptr && latest_) watching->sink->on_answer(*latest_);
   if (watching->sink != nullptr && !trouble_.ok() && !trouble_deferred_) watching->sink->on_error(trouble_);

@@ -41,9 +41,6 @@ constexpr Duration kLastWord = std::chrono::seconds(2);
 /// So long it is believed who leads, and so long he may take before he is asked through another server.
 constexpr Duration kLeaderKnown = std::chrono::minutes(1);
 constexpr Duration kLeaderPatience = std::chrono::seconds(1);
-/// The timeout and the least interval of probes for a server with a current state.
-constexpr Duration kSearchInterval = std::chrono::seconds(1);
-constexpr Duration kFrozenSearch = std::chrono::seconds(10);  ///< usually no server is better
 /// How long a server that did not respond stays behind the others in a new list.
 constexpr Duration kUnreachablePeriod = std::chrono::minutes(1);
 /// A client with this many writes per kSearchInterval prefers the leader. A cluster commits too few for many
@@ -336,7 +333,7 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
            Result<model::Answer> answer = answer_in(ending, *method, *asked, edits.get());
            if (!answer.ok()) return done(std::move(answer), ending.again != 0);
            if (model::is_outdated(answer->meta) && call_as.datacenter == options_.datacenter)
-             search_current_server(model::has_frozen_health(*answer) ? kFrozenSearch : kSearchInterval);
+             search_current_server(model::has_frozen_health(*answer) ? kFrozenStay : Duration::zero());
            if (blocking && ending.again == 0) {
              if (auto next = blocking->follow_up(*answer, env_.clock().monotonic()))
                return query_by_method(false, model::Query(*asked), *std::move(next), std::move(done));
@@ -589,26 +586,28 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     if (leader != server() && !search_ && std::ranges::count(servers_, leader) > 0) move_if_current(leader);
   }
 
-  void search_current_server(Duration pause) {
+  void search_current_server(Duration stay) {
     const Duration now = env_.clock().monotonic();
     if (servers_.size() < 2 || now < next_search_) return;
-    next_search_ = now + pause;
-    move_if_current(servers_[1 + searches_++ % (servers_.size() - 1)]);
+    next_search_ = now + kSearchInterval;
+    move_if_current(servers_[1 + searches_++ % (servers_.size() - 1)], stay);
   }
 
   /// A server is probed before it gets the calls: it may be down, or unreachable from here.
-  void move_if_current(const std::string& server) {
+  void move_if_current(const std::string& server, Duration stay = {}) {
     const QueryMethod* method = method_of(probe_query());
     std::string arguments;
     method->write_arguments(arguments, probe_query(),
                             probe_options({.datacenter = options_.datacenter}, Consistency::kStale));
     search_ = connection_to(server).call(
         {.method = std::string(method->name)}, arguments, kSearchInterval, [this] { return large_reply({}); },
-        [this, method, server](const Ending& ending) {
+        [this, method, server, stay](const Ending& ending) {
           search_.reset();
           if (!ending.reply.ok()) return;
           const Result<model::Answer> answer = method->read_reply(*ending.reply, probe_query());
-          if (answer.ok() && !model::is_outdated(answer->meta)) move_to(server);
+          if (!answer.ok() || model::is_outdated(answer->meta)) return;
+          next_search_ += stay;
+          move_to(server);
         });
   }
 

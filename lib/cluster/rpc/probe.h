@@ -4,6 +4,7 @@
 /// Snapshots and changes of the Raft configuration cannot be repeated. A probe precedes them: a read with the
 /// same destination, which waits and fails over like any other.
 
+#include <chrono>
 #include <utility>
 
 #include <discovery/status.h>
@@ -13,6 +14,11 @@
 #include "lib/model/backend.h"
 
 namespace discovery::rpc {
+
+/// The timeout and the least interval of probes for a server with a current state.
+inline constexpr Duration kSearchInterval = std::chrono::seconds(1);
+/// Keeps clients from changing servers every second while all of them report frozen health.
+inline constexpr Duration kFrozenStay = std::chrono::seconds(10);
 
 /// Finds nothing and needs no permission.
 inline model::Query probe_query() { return model::GetSession{"00000000-0000-0000-0000-000000000000"}; }

@@ -129,6 +129,7 @@ WatchedQuestion::~WatchedQuestion() { stop_.request_stop(); }
 
 void WatchedQuestion::add(const WatcherPtr& watcher) {
   watchers_.push_back(watcher);
+  if (latest_) model::update_age(latest_->meta, env_.clock().wall() - answered_at_);
   const std::lock_guard lock(watcher->mutex);
   if (watcher->sink != nullptr && latest_) watcher->sink->on_answer(*latest_);
   if (failure_.ok()) return;

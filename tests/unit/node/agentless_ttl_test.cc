@@ -78,6 +78,30 @@ TEST_CASE("outdated ages of heartbeats shorten no TTL", "[node][agentless]") {
   CHECK_THAT(fleet.read(0, "health/checks/web"), mentions(R"("Output":"TTL expired")"));
 }
 
+TEST_CASE("a restore that brings back an overdue mark shortens no TTL", "[node][agentless]") {
+  AgentlessFleet fleet({}, 1);
+  REQUIRE(fleet.enrol("a", kSlowTtl) == "200 ");
+  for (int term = 0; term < 4; ++term, fleet.world.run_for(9s)) restart_all(fleet);
+  REQUIRE_THAT(fleet.read(0, "health/checks/web"), mentions("Heartbeat overdue"));
+  const std::string archive = fleet.wait_for(fleet.agent(0).control().save_state({}, false))->archive;
+  REQUIRE(fleet.write(0, "agent/check/pass/service:a") == "200 ");
+  REQUIRE(fleet.wait_for(fleet.agent(0).control().restore_state({archive}, {})).ok());
+  CHECK_FALSE(fleet.becomes("c", 19s));
+  // Each of these starts loads the restored snapshot.
+  for (int term = 0; term < 5; ++term, fleet.world.run_for(9s)) restart_all(fleet);
+  CHECK(fleet.health() == "c");
+}
+
+TEST_CASE("statuses report their age while short losses of contact stop the TTLs", "[node][agentless]") {
+  AgentlessFleet fleet([](agent::Config& config) { config.raft_multiplier = 10; }, 2);
+  REQUIRE(fleet.enrol("dead", kPassingTtl) == "200 ");
+  for (int round = 0; round < 8; ++round) {
+    fleet.world.pause(fleet.machine(fleet.follower), 1800ms);
+    fleet.world.run_for(3s);
+    if (round > 0) CHECK(fleet.checks(fleet.leader).meta.last_contact > 3s);
+  }
+}
+
 TEST_CASE("repeated losses of contact do not keep a dead instance passing", "[node][agentless]") {
   AgentlessFleet fleet([](agent::Config& config) { config.raft_multiplier = 10; }, 2);
   for (const char* id : {"beats", "dead"}) REQUIRE(fleet.enrol(id, kSlowTtl) == "200 ");

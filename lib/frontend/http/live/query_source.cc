@@ -11,6 +11,7 @@
 #include "lib/frontend/http/live/difference.h"
 #include "lib/frontend/http/read.h"
 #include "lib/frontend/http/reply.h"
+#include "lib/model/staleness.h"
 
 namespace discovery::http::live {
 namespace {
@@ -61,6 +62,7 @@ QuerySource::~QuerySource() { watch_.reset(); }
 void QuerySource::on_answer(const model::Answer& answer) {
   if (!on_loop_or_post([this, answer] { on_answer(answer); }) || trouble().ended) return;
   latest_ = translate_addresses(context_, answer);
+  confirmed_at_ = context_.env.clock().monotonic() - answer.meta.last_contact;
   ++version_;
   clear_trouble();
   tell();
@@ -79,7 +81,8 @@ void QuerySource::on_error(const Status& status) {
 }
 
 std::string QuerySource::members() const {
-  const Meta& meta = latest_.meta;
+  Meta meta = latest_.meta;
+  model::update_age(meta, context_.env.clock().monotonic() - confirmed_at_);
   std::string text = name_of(version_) + "\"index\":" + std::to_string(std::max<Index>(meta.index, 1)) + ',';
   if (!meta.known_leader) text += "\"no_leader\":true,";
   const auto contact = std::chrono::duration_cast<std::chrono::milliseconds>(meta.last_contact).count();

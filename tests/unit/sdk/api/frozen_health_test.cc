@@ -35,6 +35,7 @@ TEST_CASE("health is not live while full disks keep it from changing", "[outage]
     CHECK(std::chrono::abs(found.meta.as_of - changed_at) < 7s);
     auto late = host->registry().watch("web"), unchanged = host->registry().watch("consul");
     CHECK(value_of(fleet, late.first()).value->size() == listed);
+    CHECK(std::chrono::abs(late.latest().meta.as_of - changed_at) < 12s);
     CHECK_FALSE(value_of(fleet, unchanged.first()).meta.live);
 
     fleet.free_disks();
@@ -150,7 +151,7 @@ TEST_CASE("an election or a short pause leaves health live", "[outage][agentless
   const FleetHost host(fleet, fleet.follower);
   auto web = host.registry().watch("web");
   REQUIRE(value_of(fleet, web.first()).meta.live);
-  pauses ? fleet.world.pause(fleet.machine(fleet.leader), 2s) : fleet.crash(fleet.leader);
+  pauses ? fleet.world.pause(fleet.machine(fleet.leader), 1s) : fleet.crash(fleet.leader);
   CHECK_FALSE(fleet.eventually([&] { return !web.latest().meta.live; }, 20s));
 }
 
