@@ -24,6 +24,8 @@ constexpr Duration kTick = std::chrono::milliseconds(100);
 constexpr Duration kWriteRetry = std::chrono::seconds(1);
 /// Limits the elections in a cluster where every leader is slow.
 constexpr Duration kMinTerm = std::chrono::seconds(30);
+/// A shorter term may pass on no missed heartbeats, so no TTL ends while such terms repeat.
+constexpr Duration kCountedTerm = std::chrono::milliseconds(400);
 constexpr Duration kTransferRetry = std::chrono::seconds(10);
 constexpr std::size_t kMaxOwnWrites = 256;
 /// Every reply repeats them. Further checks move up as these are decided.
@@ -145,6 +147,7 @@ Async<model::Outcome> Coordinator::carry_out(AgentlessChange change, const Call&
     return model::Outcome{.id = codec::to_msgpack(order_.issue(now()))};
   if (change.verb == AgentlessChange::Verb::kStall) {
     advance_roster();
+    if (contact_.connected_for() < kCountedTerm) return model::Outcome();  // no confirmation yet
     return model::Outcome{
         .id = codec::to_msgpack(Stall{contact_.unreachable_for(), writes_.stalled_for(now())})};
   }

@@ -44,6 +44,18 @@ TEST_CASE("repeated elections neither keep a dead instance passing nor fail a li
   CHECK(fleet.health() == "pcp");
 }
 
+TEST_CASE("terms of any length fail a dead instance or report the age of its status", "[node][agentless]") {
+  const Duration term = GENERATE(50ms, 150ms, 300ms, 450ms, 700ms, 1500ms);
+  CAPTURE(term.count());
+  AgentlessFleet fleet;
+  REQUIRE(fleet.enrol("dead", kPassingTtl) == "200 ");
+  for (const Duration end = fleet.world.now() + 90s; fleet.world.now() < end; fleet.world.run_for(term))
+    REQUIRE_THAT(*fleet.wait_for(fleet.send(0, "POST", "operator/raft/transfer-leader")), StartsWith("200"));
+  CHECK((fleet.checks(0).meta.last_contact > 3s || fleet.health() == "c"));
+  CHECK(
+      fleet.eventually([&] { return fleet.health() == "c" && fleet.checks(0).meta.last_contact < 3s; }, 20s));
+}
+
 TEST_CASE("an acknowledged heartbeat lasts its TTL, even if the next leader never learns of it",
           "[node][agentless]") {
   const bool registers = GENERATE(false, true);
