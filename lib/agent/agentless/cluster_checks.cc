@@ -64,7 +64,7 @@ void ClusterChecks::on_commit(const state::Aftermath& aftermath) {
 
 void ClusterChecks::on_restore() {
   // A restore can bring back an overdue mark. The snapshot that a server loads at its start cannot.
-  if (server_.has_caught_up()) silences_ = {};
+  if (server_.has_caught_up()) silences_.clear();
   reload();
 }
 

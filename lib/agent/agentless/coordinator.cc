@@ -24,8 +24,6 @@ constexpr Duration kTick = std::chrono::milliseconds(100);
 constexpr Duration kWriteRetry = std::chrono::seconds(1);
 /// Limits the elections in a cluster where every leader is slow.
 constexpr Duration kMinTerm = std::chrono::seconds(30);
-/// A shorter term may pass on no missed heartbeats, so no TTL ends while such terms repeat.
-constexpr Duration kCountedTerm = std::chrono::milliseconds(400);
 constexpr Duration kTransferRetry = std::chrono::seconds(10);
 constexpr std::size_t kMaxOwnWrites = 256;
 /// Every reply repeats them. Further checks move up as these are decided.
@@ -147,9 +145,9 @@ Async<model::Outcome> Coordinator::carry_out(AgentlessChange change, const Call&
     return model::Outcome{.id = codec::to_msgpack(order_.issue(now()))};
   if (change.verb == AgentlessChange::Verb::kStall) {
     advance_roster();
-    if (contact_.connected_for() < kCountedTerm) return model::Outcome();  // no confirmation yet
-    return model::Outcome{
-        .id = codec::to_msgpack(Stall{contact_.unreachable_for(), writes_.stalled_for(now())})};
+    if (!index_.is_scanning()) silences_.seal();
+    const Stall stall{contact_.unreachable_for(), writes_.stalled_for(now()), !silences_.outlasts_term()};
+    return model::Outcome{.id = codec::to_msgpack(stall)};
   }
   if (Status status = complete(change); !status.ok()) return status;
   std::string_view instance = change.id;
@@ -275,6 +273,8 @@ model::Outcome Coordinator::take_report(const model::CheckReport& report) {
   CheckPlan plan = roster_.take_plan(report.server);
   plan.pending = list_pending();
   if (!index_.is_scanning()) silences_.seal();
+  if (report.server != roster_.leader() || now() >= decides_alone_from_)
+    silences_.note_kept(report.kept_journal);
   plan.silences = silences_.read(report.silences, contact_.connected_for());
   return {.id = codec::to_msgpack(plan)};
 }

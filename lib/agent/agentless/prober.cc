@@ -149,7 +149,7 @@ void Prober::ensure_node() {
 Call Prober::own_call() { return {.token = server_.access().server_token(), .timeout = kReportTimeout}; }
 
 void Prober::send_report() {
-  model::CheckReport report{name_, plan_.id, {}, silences_.position()};
+  model::CheckReport report{name_, plan_.id, {}, silences_.position(), silences_.kept_journal()};
   Batch sent;
   const state::Snapshot state = server_.store().snapshot();
   for (std::size_t bytes = 0;

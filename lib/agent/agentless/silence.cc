@@ -8,6 +8,9 @@
 namespace discovery::agentless {
 namespace {
 
+/// A journal that no leader continues.
+constexpr std::uint64_t kNoLeader = std::numeric_limits<std::uint64_t>::max();
+
 /// Keeps sums from overflowing, whatever a file holds.
 Duration bounded_silence(Duration time) { return std::clamp(time, Duration::zero(), Duration::max() / 4); }
 
@@ -61,10 +64,12 @@ Duration SilenceCopy::silence_of(std::uint64_t check) const {
 }
 
 SilencePage SilenceCopy::snapshot() const {
-  SilencePage page{{std::numeric_limits<std::uint64_t>::max(), 0}, {}, true, connected_for_};
+  SilencePage page{{kNoLeader, 0}, {}, true, connected_for_};
   page.entries.reserve(current_.size());
   for (const auto& [check, before] : current_) page.entries.push_back({check, before});
   return page;
 }
+
+void SilenceCopy::clear() { apply({{kNoLeader, 0}, {}, true, {}}); }
 
 }  // namespace discovery::agentless

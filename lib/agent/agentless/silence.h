@@ -6,9 +6,11 @@
 /// times are the leader's connected time; see Contact::connected_for().
 /// A copy can miss a heartbeat, so it fails only a check that has state::kOverdueMark. Pure.
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <vector>
 
 #include "lib/model/catalog/agentless.h"
@@ -58,12 +60,16 @@ class SilenceJournal {
   /// The check has had a heartbeat, has failed or is gone. REQUIRES: it is listed.
   void end(std::uint64_t check);
   SilencePage read(model::JournalPosition from, Duration connected_for) const;
+  /// A server that may lead next has reported its SilenceCopy::kept_journal().
+  void note_kept(std::uint64_t journal) noexcept { is_kept_ = is_kept_ || journal == id_; }
+  /// Whether the TTLs have advanced even if the term ends now.
+  bool outlasts_term() const noexcept { return is_sealed_ && (is_kept_ || listed_ == 0); }
 
  private:
   std::uint64_t id_;
   std::vector<SilenceEntry> entries_;
   std::size_t listed_ = 0;
-  bool is_sealed_ = false;
+  bool is_sealed_ = false, is_kept_ = false;
 };
 
 /// A server's copy of the latest journal that it has read to the end.
@@ -80,9 +86,21 @@ class SilenceCopy {
   Duration connected_for() const noexcept { return connected_for_; }
   /// A page that recreates this copy, in a journal that no leader continues.
   SilencePage snapshot() const;
+  void clear();
+
+  /// The journal of which this copy has all entries and at least kMinProgress of time, or 0.
+  std::uint64_t counted_journal() const noexcept {
+    return !is_replacing_ && connected_for_ >= kMinProgress ? position_.journal : 0;
+  }
+  /// The same at the last attempt to save the copy, if there is a file.
+  std::uint64_t kept_journal() const noexcept { return saved_journal_.value_or(counted_journal()); }
+  void note_saved(std::uint64_t journal) noexcept { saved_journal_ = journal; }
 
  private:
+  static constexpr Duration kMinProgress = std::chrono::milliseconds(150);
+
   model::JournalPosition position_;
+  std::optional<std::uint64_t> saved_journal_;
   std::map<std::uint64_t, Duration> current_, incoming_;
   Duration connected_for_{};
   bool is_behind_ = false;

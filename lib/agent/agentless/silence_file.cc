@@ -11,6 +11,7 @@ namespace discovery::agentless {
 SilenceFile::SilenceFile(env::Env& env, std::string path, SilenceCopy& copy)
     : env_(env), path_(std::move(path)), copy_(copy) {
   load();
+  copy_.note_saved(copy_.counted_journal());
   poll_later();
 }
 
@@ -28,25 +29,32 @@ void SilenceFile::load() {
 }
 
 void SilenceFile::poll_later() {
-  constexpr Duration kMinPause = std::chrono::milliseconds(500), kPerCheck = std::chrono::microseconds(20);
-  timer_->start(kMinPause + kPerCheck * static_cast<std::int64_t>(copy_.size()),
-                [this] { save_if_changed(); });
+  timer_->start(std::chrono::milliseconds(100), [this] { save_if_changed(); });
 }
 
 void SilenceFile::save_if_changed() {
+  constexpr Duration kMinPause = std::chrono::milliseconds(500), kPerCheck = std::chrono::microseconds(20);
+  const Duration now = env_.clock().monotonic();
   const bool is_empty = copy_.size() == 0;
+  const std::uint64_t journal = copy_.counted_journal();
+  const bool is_awaited = !is_empty && journal != 0 && journal != copy_.kept_journal();  // by the leader
+  const bool may_repeat = now - saved_at_ >= kMinPause + kPerCheck * static_cast<std::int64_t>(copy_.size());
   // A long TTL can keep a check listed for hours, so time alone causes ever fewer writes.
   const bool has_changed = copy_.position() != saved_position_ ||
                            copy_.connected_for() > saved_connected_for_ + saved_connected_for_ / 8;
-  if (is_empty ? !may_exist_ : !has_changed) return poll_later();
+  const bool is_due = is_awaited || (may_repeat && (is_empty ? may_exist_ : has_changed));
+  if (!is_due) return poll_later();
 
   const auto status = std::make_shared<Status>();
   auto work = [status, page = copy_.snapshot(), &files = env_.files(), path = path_] {
     *status = page.entries.empty() ? files.remove(path) : files.replace(path, codec::to_msgpack(page));
     if (page.entries.empty() && status->code() == Code::kNotFound) *status = Status();
   };
-  const auto done = [this, status, is_empty, position = copy_.position(), time = copy_.connected_for()] {
+  const auto done = [this, status, is_empty, journal, position = copy_.position(),
+                     time = copy_.connected_for()] {
     task_.report(*status);
+    saved_at_ = env_.clock().monotonic();
+    copy_.note_saved(journal);  // also after a failure, or a full disk would freeze the statuses
     may_exist_ = !is_empty || !status->ok();
     if (status->ok()) {
       saved_position_ = position;

@@ -26,7 +26,7 @@ class SilenceFile {
   SilenceCopy& copy_;
   bool may_exist_ = true;
   model::JournalPosition saved_position_;
-  Duration saved_connected_for_{};
+  Duration saved_connected_for_{}, saved_at_{};
   env::BackgroundTask task_{env_, "agentless", "saving the ages of heartbeats"};
   const std::unique_ptr<env::Timer> timer_ = env_.make_timer();
   const std::unique_ptr<env::Workers> writer_ = env_.make_waiting_workers(1);

@@ -8,13 +8,15 @@ namespace discovery::agentless {
 
 /// For how long the leader has been unable to keep statuses current. Encoded in Outcome::id.
 struct Stall {
-  Duration unreachable_for{};  ///< by heartbeats and results
-  Duration uncommitted_for{};  ///< a status has waited, and none was committed
+  Duration unreachable_for{};   ///< by heartbeats and results
+  Duration uncommitted_for{};   ///< a status has waited, and none was committed
+  bool is_provisional = false;  ///< no confirmation, because no TTL ends while terms as short as this repeat
 };
 template <class Archive, codec::Described<Stall> R>
 void describe(Archive& archive, R& stall) {
   archive.duration("UnreachableFor", stall.unreachable_for);
   archive.duration("UncommittedFor", stall.uncommitted_for);
+  archive.field("Provisional", stall.is_provisional);
 }
 
 }  // namespace discovery::agentless

@@ -13,6 +13,7 @@ namespace {
 using FrozenScope = query::FrozenHealth::Scope;
 
 constexpr Duration kStallPoll = std::chrono::milliseconds(500);
+constexpr Duration kProvisionalPoll = std::chrono::milliseconds(100);
 constexpr Duration kStallTimeout = std::chrono::seconds(1);
 /// HTTP reports the age in whole milliseconds, which must exceed the limit too.
 constexpr Duration kFrozenAge = model::kMaxLag + std::chrono::milliseconds(1);
@@ -25,17 +26,17 @@ StallMonitor::StallMonitor(env::Env& env, server::Server& server, bool has_setti
       has_setting_(has_setting),
       current_at_(env.clock().monotonic() - kFrozenAge) {
   server_.freeze_health(FrozenScope::kAgentlessAndExternal, current_at_);
-  timer_->start(Duration::zero(), [this] { poll(); });
+  poll_in(Duration::zero());
 }
 
-void StallMonitor::poll_later() {
-  timer_->start(kStallPoll, [this] { poll(); });
+void StallMonitor::poll_in(Duration delay) {
+  timer_->start(delay, [this] { poll(); });
 }
 
 void StallMonitor::poll() {
   if (!has_setting_ && !has_server_checks(server_.store().snapshot())) {
     if (server_.has_caught_up()) server_.freeze_health(FrozenScope::kNone, {});
-    return poll_later();
+    return poll_in(kStallPoll);
   }
   await_reply();
   const auto request = std::make_shared<const model::AgentlessChange>(
@@ -58,12 +59,13 @@ void StallMonitor::on_reply(const Result<model::Outcome>& reply) {
   Stall stall;
   const bool is_answered = reply.ok() && codec::from_msgpack(reply->id.view(), stall).ok();
   publish(is_answered ? std::optional(stall) : std::nullopt);
-  poll_later();
+  poll_in(is_answered && stall.is_provisional ? kProvisionalPoll : kStallPoll);
 }
 
 void StallMonitor::publish(const std::optional<Stall>& stall) {
   const Duration now = env_.clock().monotonic();
-  if (stall) current_at_ = now - std::max(stall->unreachable_for, stall->uncommitted_for);
+  if (stall && !stall->is_provisional)
+    current_at_ = now - std::max(stall->unreachable_for, stall->uncommitted_for);
   FrozenScope scope = FrozenScope::kAgentlessAndExternal;
   if (now - current_at_ < kFrozenAge) {
     scope = FrozenScope::kNone;

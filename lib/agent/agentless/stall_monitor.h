@@ -18,7 +18,7 @@ class StallMonitor {
   StallMonitor(env::Env& env, server::Server& server, bool has_setting);
 
  private:
-  void poll_later();
+  void poll_in(Duration delay);
   void poll();
   void await_reply();
   void on_reply(const Result<model::Outcome>& reply);

@@ -83,6 +83,7 @@ struct CheckReport {
   std::uint64_t plan = 0;  ///< the ID of the plan that it follows
   std::vector<CheckObservation> observations{};
   JournalPosition silences{};
+  std::uint64_t kept_journal = 0;  ///< see agentless::SilenceCopy
 };
 template <class Archive, codec::Described<CheckReport> R>
 void describe(Archive& archive, R& report) {
@@ -90,6 +91,7 @@ void describe(Archive& archive, R& report) {
   archive.field("Plan", report.plan);
   archive.field("Observations", report.observations);
   archive.field("Silences", report.silences);
+  archive.field("KeptJournal", report.kept_journal);
 }
 
 /// Orders the writes to an instance; see agentless::WriteOrder.

@@ -8,6 +8,17 @@ namespace discovery::node {
 namespace {
 
 const std::string kSlowTtl = R"("TTL": "20s", "Status": "passing")";
+const std::string kShortTtl = R"("TTL": "2s", "Status": "passing")";
+
+void add_silent_checks(AgentlessFleet& fleet) {
+  std::string checks = R"({"TTL": "1h", "Status": "passing"})";
+  for (int i = 1; i < 2100; ++i) checks += R"(, {"TTL": "1h", "Status": "passing"})";
+  for (const std::string name : {"a", "b", "c", "d", "e"}) {
+    REQUIRE(fleet.write(0, "agent/service/register",
+                        R"({"Name": ")" + name + R"(", "Address": "a", "Checks": [)" + checks + "]}") ==
+            "200 ");
+  }
+}
 
 void restart_all(AgentlessFleet& fleet) {
   for (std::size_t at = 0; at < fleet.size(); ++at) fleet.crash(at);
@@ -45,15 +56,39 @@ TEST_CASE("repeated elections neither keep a dead instance passing nor fail a li
 }
 
 TEST_CASE("terms of any length fail a dead instance or report the age of its status", "[node][agentless]") {
-  const Duration term = GENERATE(50ms, 150ms, 300ms, 450ms, 700ms, 1500ms);
+  const Duration term = GENERATE(50ms, 150ms, 300ms, 450ms, 700ms);
   CAPTURE(term.count());
   AgentlessFleet fleet;
-  REQUIRE(fleet.enrol("dead", kPassingTtl) == "200 ");
-  for (const Duration end = fleet.world.now() + 90s; fleet.world.now() < end; fleet.world.run_for(term))
+  REQUIRE(fleet.enrol("dead", kShortTtl) == "200 ");
+  for (const Duration end = fleet.world.now() + 20s; fleet.world.now() < end; fleet.world.run_for(term))
     REQUIRE_THAT(*fleet.wait_for(fleet.send(0, "POST", "operator/raft/transfer-leader")), StartsWith("200"));
   CHECK((fleet.checks(0).meta.last_contact > 3s || fleet.health() == "c"));
   CHECK(
       fleet.eventually([&] { return fleet.health() == "c" && fleet.checks(0).meta.last_contact < 3s; }, 20s));
+}
+
+TEST_CASE("a server that crashes whenever its statuses are current still fails a dead instance",
+          "[node][agentless]") {
+  AgentlessFleet fleet({}, 1);
+  add_silent_checks(fleet);
+  REQUIRE(fleet.enrol("dead", kShortTtl) == "200 ");
+  for (int crashes = 0; fleet.health() != "c"; ++crashes) {
+    REQUIRE(crashes < 30);  // two TTLs, in steps of 0.15 s
+    restart_all(fleet);
+    for (const Duration end = fleet.world.now() + 5s; fleet.checks(0).meta.last_contact > 3s;) {
+      REQUIRE(fleet.world.now() < end);
+      fleet.world.run_for(10ms);
+    }
+  }
+}
+
+TEST_CASE("a restarted server without TTL checks confirms its statuses at once", "[node][agentless]") {
+  AgentlessFleet fleet({}, 1);
+  fleet.enrol_many();
+  restart_all(fleet);
+  fleet.await_leader();
+  fleet.world.run_for(200ms);
+  CHECK(fleet.checks(0).meta.last_contact < 3s);
 }
 
 TEST_CASE("an acknowledged heartbeat lasts its TTL, even if the next leader never learns of it",

@@ -27,6 +27,29 @@ TEST_CASE("a copy keeps the previous journal until it has all of the next", "[ag
   CHECK_FALSE(copy.is_behind());
 }
 
+TEST_CASE("a term counts once a server has kept all of its journal and some of its time", "[agentless]") {
+  const bool has_file = GENERATE(false, true);
+  SilenceCopy copy;
+  copy.apply({{7, 0}, {{1, 2s}}, true, 1s});
+  if (has_file) copy.note_saved(7);
+  SilenceJournal journal(100);
+  const auto counts_after = [&](Duration connected_for) {
+    copy.apply(journal.read(copy.position(), connected_for));
+    journal.note_kept(copy.kept_journal());
+    return journal.outlasts_term();
+  };
+  CHECK_FALSE(counts_after(1s));  // the leader has not listed its checks yet
+  for (std::uint64_t check = 1; check <= SilenceJournal::kPageSize + 1; ++check) journal.add(check, 3s);
+  journal.seal();
+  CHECK_FALSE(counts_after(1s));
+  CHECK_FALSE(counts_after(1ms));
+  CHECK(counts_after(1s) == !has_file);
+  copy.note_saved(copy.counted_journal());
+  CHECK(counts_after(1s));
+  copy.clear();
+  CHECK(copy.silence_of(1) == 0s);
+}
+
 TEST_CASE("a copy follows the journal through lost replies and restarts", "[agentless]") {
   std::mt19937_64 random(GENERATE(range(1U, 6U)));
   constexpr std::uint64_t kChecks = 5000;
