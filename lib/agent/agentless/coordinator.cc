@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "lib/agent/agentless/external_nodes.h"
-#include "lib/agent/agentless/stall.h"
 #include "lib/agent/agentless/voters.h"
 #include "lib/agent/local/local_state.h"
 #include "lib/foundation/base/deadline.h"
@@ -143,12 +142,8 @@ Async<model::Outcome> Coordinator::carry_out(AgentlessChange change, const Call&
   if (change.report) return take_report(*change.report);
   if (change.verb == AgentlessChange::Verb::kTicket)
     return model::Outcome{.id = codec::to_msgpack(order_.issue(now()))};
-  if (change.verb == AgentlessChange::Verb::kStall) {
-    advance_roster();
-    if (!index_.is_scanning()) silences_.seal();
-    const Stall stall{contact_.unreachable_for(), writes_.stalled_for(now()), !silences_.outlasts_term()};
-    return model::Outcome{.id = codec::to_msgpack(stall)};
-  }
+  if (change.verb == AgentlessChange::Verb::kStall)
+    return model::Outcome{.id = codec::to_msgpack(measure_stall())};
   if (Status status = complete(change); !status.ok()) return status;
   std::string_view instance = change.id;
   const state::Snapshot state = server_.store().snapshot();
@@ -267,6 +262,7 @@ model::Outcome Coordinator::take_report(const model::CheckReport& report) {
   if (report.server != roster_.leader()) contact_.note_report();
   advance_roster();
   if (roster_.is_current(report.plan)) {
+    judges_since_ = std::min(judges_since_, now());
     for (const model::CheckObservation& observation : report.observations) judge(observation, report.server);
   }
   if (!verdicts_.empty()) tick_in(Duration::zero());
@@ -277,6 +273,15 @@ model::Outcome Coordinator::take_report(const model::CheckReport& report) {
     silences_.note_kept(report.kept_journal);
   plan.silences = silences_.read(report.silences, contact_.connected_for());
   return {.id = codec::to_msgpack(plan)};
+}
+
+/// A term counts once it has advanced the TTLs, and all servers have had time to report their probes.
+Stall Coordinator::measure_stall() {
+  advance_roster();
+  if (!index_.is_scanning()) silences_.seal();
+  const bool has_results = index_.load().rate == 0 || judges_since_ <= now() - Roster::kLate;
+  term_counts_ = term_counts_ || (has_results && silences_.outlasts_term());
+  return {contact_.unreachable_for(), writes_.stalled_for(now()), !term_counts_};
 }
 
 std::vector<PendingCheck> Coordinator::list_pending() {

@@ -17,6 +17,7 @@
 #include "lib/agent/agentless/removal_wait.h"
 #include "lib/agent/agentless/roster.h"
 #include "lib/agent/agentless/silence.h"
+#include "lib/agent/agentless/stall.h"
 #include "lib/agent/agentless/ttl_wait.h"
 #include "lib/agent/agentless/write_ledger.h"
 #include "lib/agent/agentless/write_order.h"
@@ -78,6 +79,7 @@ class Coordinator {
   Async<model::Outcome> append(model::AgentlessChange change, const Call& call,
                                UniqueFunction<void(bool committed)> ended);
   model::Outcome take_report(const model::CheckReport& report);
+  Stall measure_stall();
   std::vector<PendingCheck> list_pending();
   void judge(const model::CheckObservation& observation, const std::string& reporter);
   /// Nothing if it has changed since on_check().
@@ -112,7 +114,9 @@ class Coordinator {
   Roster roster_;
   Contact contact_;
   Duration next_transfer_;
-  Duration decides_alone_from_{};  ///< then one server's result fails a check
+  Duration decides_alone_from_{};            ///< then one server's result fails a check
+  Duration judges_since_ = Duration::max();  ///< the first report under a plan of this term
+  bool term_counts_ = false;
   /// The last time at which it took office, resumed from a pause, or decided alone among several voters.
   Duration reaps_from_ = now();
   const Index inherited_up_to_ = server_.store().snapshot().last_index();

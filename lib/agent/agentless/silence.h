@@ -92,7 +92,7 @@ class SilenceCopy {
   std::uint64_t counted_journal() const noexcept {
     return !is_replacing_ && connected_for_ >= kMinProgress ? position_.journal : 0;
   }
-  /// The same at the last attempt to save the copy, if there is a file.
+  /// The same for the saved copy, if there is a file.
   std::uint64_t kept_journal() const noexcept { return saved_journal_.value_or(counted_journal()); }
   void note_saved(std::uint64_t journal) noexcept { saved_journal_ = journal; }
 

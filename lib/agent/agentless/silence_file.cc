@@ -42,7 +42,8 @@ void SilenceFile::save_if_changed() {
   // A long TTL can keep a check listed for hours, so time alone causes ever fewer writes.
   const bool has_changed = copy_.position() != saved_position_ ||
                            copy_.connected_for() > saved_connected_for_ + saved_connected_for_ / 8;
-  const bool is_due = is_awaited || (may_repeat && (is_empty ? may_exist_ : has_changed));
+  const bool is_due =
+      is_awaited ? may_repeat || !has_failed_ : may_repeat && (is_empty ? may_exist_ : has_changed);
   if (!is_due) return poll_later();
 
   const auto status = std::make_shared<Status>();
@@ -54,9 +55,10 @@ void SilenceFile::save_if_changed() {
                      time = copy_.connected_for()] {
     task_.report(*status);
     saved_at_ = env_.clock().monotonic();
-    copy_.note_saved(journal);  // also after a failure, or a full disk would freeze the statuses
+    has_failed_ = !status->ok();
     may_exist_ = !is_empty || !status->ok();
     if (status->ok()) {
+      copy_.note_saved(journal);
       saved_position_ = position;
       saved_connected_for_ = time;
     }

@@ -24,7 +24,7 @@ class SilenceFile {
   env::Env& env_;
   const std::string path_;
   SilenceCopy& copy_;
-  bool may_exist_ = true;
+  bool may_exist_ = true, has_failed_ = false;
   model::JournalPosition saved_position_;
   Duration saved_connected_for_{}, saved_at_{};
   env::BackgroundTask task_{env_, "agentless", "saving the ages of heartbeats"};

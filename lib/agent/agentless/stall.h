@@ -10,7 +10,7 @@ namespace discovery::agentless {
 struct Stall {
   Duration unreachable_for{};   ///< by heartbeats and results
   Duration uncommitted_for{};   ///< a status has waited, and none was committed
-  bool is_provisional = false;  ///< no confirmation, because no TTL ends while terms as short as this repeat
+  bool is_provisional = false;  ///< no check may ever fail while terms as short as this one repeat
 };
 template <class Archive, codec::Described<Stall> R>
 void describe(Archive& archive, R& stall) {

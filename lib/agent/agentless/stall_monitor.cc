@@ -64,7 +64,9 @@ void StallMonitor::on_reply(const Result<model::Outcome>& reply) {
 
 void StallMonitor::publish(const std::optional<Stall>& stall) {
   const Duration now = env_.clock().monotonic();
-  if (stall && !stall->is_provisional)
+  if (stall && !stall->is_provisional) provisional_until_.reset();
+  if (stall && stall->is_provisional && !provisional_until_) provisional_until_ = now + model::kMaxLag;
+  if (stall && now < provisional_until_.value_or(Duration::max()))
     current_at_ = now - std::max(stall->unreachable_for, stall->uncommitted_for);
   FrozenScope scope = FrozenScope::kAgentlessAndExternal;
   if (now - current_at_ < kFrozenAge) {

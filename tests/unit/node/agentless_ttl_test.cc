@@ -56,12 +56,21 @@ TEST_CASE("repeated elections neither keep a dead instance passing nor fail a li
 }
 
 TEST_CASE("terms of any length fail a dead instance or report the age of its status", "[node][agentless]") {
-  const Duration term = GENERATE(50ms, 150ms, 300ms, 450ms, 700ms);
-  CAPTURE(term.count());
+  const Duration term = GENERATE(50ms, 150ms, 300ms, 450ms, 700ms, 1200ms, 2s, 3s);
+  const std::string check = GENERATE(kShortTtl, kHttpProbe);
+  const bool lacks_server = GENERATE(false, true);
+  CAPTURE(term.count(), check, lacks_server);
   AgentlessFleet fleet;
-  REQUIRE(fleet.enrol("dead", kShortTtl) == "200 ");
-  for (const Duration end = fleet.world.now() + 20s; fleet.world.now() < end; fleet.world.run_for(term))
-    REQUIRE_THAT(*fleet.wait_for(fleet.send(0, "POST", "operator/raft/transfer-leader")), StartsWith("200"));
+  REQUIRE(fleet.enrol("dead", check) == "200 ");
+  REQUIRE(fleet.becomes("p", 10s));
+  if (lacks_server) fleet.crash(2);
+  fleet.await_leader();
+  fleet.target.status = 500;
+  for (const Duration end = fleet.world.now() + 20s; fleet.world.now() < end; fleet.world.run_for(term)) {
+    const std::string to = lacks_server ? "?id=" + fleet.agent(1 - fleet.await_leader()).facts().node_id : "";
+    REQUIRE_THAT(*fleet.wait_for(fleet.send(0, "POST", "operator/raft/transfer-leader" + to)),
+                 StartsWith("200"));
+  }
   CHECK((fleet.checks(0).meta.last_contact > 3s || fleet.health() == "c"));
   CHECK(
       fleet.eventually([&] { return fleet.health() == "c" && fleet.checks(0).meta.last_contact < 3s; }, 20s));
@@ -82,13 +91,27 @@ TEST_CASE("a server that crashes whenever its statuses are current still fails a
   }
 }
 
-TEST_CASE("a restarted server without TTL checks confirms its statuses at once", "[node][agentless]") {
+TEST_CASE("a term does not count while the ages of heartbeats cannot be saved", "[node][agentless]") {
   AgentlessFleet fleet({}, 1);
-  fleet.enrol_many();
+  const auto is_current = [&] { return fleet.checks(0).meta.last_contact < 3s; };
+  REQUIRE(fleet.enrol("a", kSlowTtl) == "200 ");
+  fleet.machine(0).sim_files().set_faults({.fail_write = 1, .only = "heartbeat-ages"});
   restart_all(fleet);
-  fleet.await_leader();
-  fleet.world.run_for(200ms);
-  CHECK(fleet.checks(0).meta.last_contact < 3s);
+  CHECK_FALSE(fleet.eventually(is_current, 10s));
+  fleet.free_disks();
+  CHECK(fleet.eventually(is_current, 2s));
+}
+
+TEST_CASE("after one election, the statuses are current before the term counts", "[node][agentless]") {
+  AgentlessFleet fleet([](agent::Config& config) { config.raft_multiplier = 10; });
+  fleet.enrol_many();
+  REQUIRE(fleet.enrol("a", R"("TTL": "1h")") == "200 ");
+  fleet.crash(fleet.leader);
+  const std::size_t leader = fleet.await_leader();
+  std::string is_aged;  // every 100 ms
+  for (int read = 0; read < 100; ++read, fleet.world.run_for(100ms))
+    is_aged += fleet.checks(leader).meta.last_contact > 3s ? 'y' : 'n';
+  CHECK_THAT(is_aged, Catch::Matchers::Matches("y{0,15}n+"));  // the term counts only after 2.1 s
 }
 
 TEST_CASE("an acknowledged heartbeat lasts its TTL, even if the next leader never learns of it",
