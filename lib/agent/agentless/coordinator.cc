@@ -23,6 +23,7 @@ constexpr Duration kTick = std::chrono::milliseconds(100);
 constexpr Duration kWriteRetry = std::chrono::seconds(1);
 /// Limits the elections in a cluster where every leader is slow.
 constexpr Duration kMinTerm = std::chrono::seconds(30);
+constexpr Duration kLongestSave = std::chrono::seconds(10);
 constexpr Duration kTransferRetry = std::chrono::seconds(10);
 constexpr std::size_t kMaxOwnWrites = 256;
 /// Every reply repeats them. Further checks move up as these are decided.
@@ -355,8 +356,13 @@ void Coordinator::advance_roster() {
 }
 
 Status Coordinator::health() const {
-  if (!contact_.is_unreliable()) return {};
-  return {Code::kUnavailable, "other servers do not reach the leader reliably, so checks fail late or never"};
+  if (contact_.is_unreliable()) {
+    return {Code::kUnavailable,
+            "other servers do not reach the leader reliably, so checks fail late or never"};
+  }
+  if (silences_.outlasts_term() || now() - roster_.began() < kLongestSave) return {};
+  return {Code::kUnavailable,
+          "no follower has saved the file heartbeat-ages, so the statuses count as frozen"};
 }
 
 Status Coordinator::restrictions() const {

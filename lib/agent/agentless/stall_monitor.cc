@@ -64,10 +64,12 @@ void StallMonitor::on_reply(const Result<model::Outcome>& reply) {
 
 void StallMonitor::publish(const std::optional<Stall>& stall) {
   const Duration now = env_.clock().monotonic();
-  if (stall && !stall->is_provisional) provisional_until_.reset();
-  if (stall && stall->is_provisional && !provisional_until_) provisional_until_ = now + model::kMaxLag;
-  if (stall && now < provisional_until_.value_or(Duration::max()))
+  if (stall) {
     current_at_ = now - std::max(stall->unreachable_for, stall->uncommitted_for);
+    provisional_since_ = stall->is_provisional ? provisional_since_.value_or(now) : std::optional<Duration>();
+  }
+  if (provisional_since_ && now - *provisional_since_ >= kFrozenAge)
+    current_at_ = std::min(current_at_, *provisional_since_);
   FrozenScope scope = FrozenScope::kAgentlessAndExternal;
   if (now - current_at_ < kFrozenAge) {
     scope = FrozenScope::kNone;

@@ -29,8 +29,8 @@ class StallMonitor {
   server::Server& server_;
   const bool has_setting_;
   Duration current_at_;  ///< the last time at which the statuses are known to have been current
-  /// Provisional replies confirm the statuses until then. Empty: the last reply was not provisional.
-  std::optional<Duration> provisional_until_ = Duration::min();
+  /// Provisional replies confirm the statuses for model::kMaxLag from then. Empty after any other reply.
+  std::optional<Duration> provisional_since_ = current_at_;
   const std::unique_ptr<env::Timer> timer_ = env_.make_timer();
   base::Lifetime lifetime_;
 };

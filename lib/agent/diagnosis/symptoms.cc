@@ -83,7 +83,8 @@ constexpr auto kSymptoms = std::to_array<SymptomInfo>({
     {"agentless", "agentless",
      "Checks of agentless instances or external nodes are refused, delayed, over a limit or left to others",
      "Give all servers the same agentless settings, with allowed_networks and limits that cover the checks, "
-     "and check that they reach the leader's RPC port. Run doctor at an affected server for the cause.",
+     "and check that they reach the leader's RPC port and can write their data directories. Run doctor at an "
+     "affected server for the cause.",
      TaskRule{}},
     {"snap", "snapshot", "The server cannot write a Raft snapshot, so its log grows",
      "Check the space and permissions of the data directory.", TaskRule{Severity::kCritical, {}}},

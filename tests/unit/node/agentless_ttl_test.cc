@@ -102,6 +102,22 @@ TEST_CASE("a term does not count while the ages of heartbeats cannot be saved", 
   CHECK(fleet.eventually(is_current, 2s));
 }
 
+TEST_CASE("a term that does not count has its true age, and the leader reports it", "[node][agentless]") {
+  AgentlessFleet fleet;
+  REQUIRE(fleet.enrol("a", R"("TTL": "1h", "Status": "passing")") == "200 ");
+  for (std::size_t at = 0; at < 3; ++at)
+    fleet.machine(at).sim_files().set_faults({.fail_write = 1, .only = "heartbeat-ages"});
+  REQUIRE_THAT(*fleet.wait_for(fleet.send(0, "POST", "operator/raft/transfer-leader")), StartsWith("200"));
+  const std::size_t leader = fleet.await_leader();
+  fleet.machine(leader).sim_files().set_faults({});
+  const auto finding = [&] { return env::TaskRegister::status(fleet.machine(leader), "agentless"); };
+  fleet.world.run_for(20s);
+  CHECK(fleet.checks(leader).meta.last_contact > 19s);
+  CHECK_THAT(finding().message(), mentions("heartbeat-ages"));
+  fleet.free_disks();
+  CHECK(fleet.eventually([&] { return fleet.checks(leader).meta.last_contact < 3s && finding().ok(); }, 3s));
+}
+
 TEST_CASE("after one election, the statuses are current before the term counts", "[node][agentless]") {
   AgentlessFleet fleet([](agent::Config& config) { config.raft_multiplier = 10; });
   fleet.enrol_many();
