@@ -362,7 +362,7 @@ Status Coordinator::health() const {
   }
   if (silences_.outlasts_term() || now() - roster_.began() < kLongestSave) return {};
   return {Code::kUnavailable,
-          "no follower has saved the file heartbeat-ages, so the statuses count as frozen"};
+          "no follower has reported saving the file heartbeat-ages, so the statuses count as frozen"};
 }
 
 Status Coordinator::restrictions() const {
