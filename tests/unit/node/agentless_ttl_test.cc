@@ -164,7 +164,7 @@ TEST_CASE("outdated ages of heartbeats shorten no TTL", "[node][agentless]") {
   CHECK_THAT(fleet.read(0, "health/checks/web"), mentions(R"("Output":"TTL expired")"));
 }
 
-TEST_CASE("a restore that brings back an overdue mark shortens no TTL", "[node][agentless]") {
+TEST_CASE("a restore that brings back an overdue mark restarts the TTL", "[node][agentless]") {
   AgentlessFleet fleet({}, 1);
   REQUIRE(fleet.enrol("a", kSlowTtl) == "200 ");
   for (int term = 0; term < 4; ++term, fleet.world.run_for(9s)) restart_all(fleet);

@@ -155,6 +155,20 @@ TEST_CASE("an election or a short pause leaves health live", "[outage][agentless
   CHECK_FALSE(fleet.eventually([&] { return !web.latest().meta.live; }, 20s));
 }
 
+TEST_CASE("a longer pause of the leader ages health for at most three times its length",
+          "[outage][agentless]") {
+  const Duration pause = GENERATE(1500ms, 2s, 2500ms, 4s);
+  CAPTURE(pause.count());
+  node::AgentlessFleet fleet([](agent::Config& config) { config.raft_multiplier = 10; });
+  fleet.enrol_many();
+  const FleetHost host(fleet, fleet.follower);
+  auto web = host.registry().watch("web");
+  REQUIRE(value_of(fleet, web.first()).meta.live);
+  fleet.world.pause(fleet.machine(fleet.leader), pause);
+  fleet.world.run_for(3 * pause);
+  CHECK_FALSE(fleet.eventually([&] { return !web.latest().meta.live; }, 20s));
+}
+
 TEST_CASE("a stale read at a server without a leader is not live", "[outage]") {
   node::Fleet fleet(1);
   const auto host = host_in(fleet, GENERATE("server", "remote"));
