@@ -258,10 +258,10 @@ Async<model::Outcome> Coordinator::append(AgentlessChange change, const Call& ca
 // --- the servers' observations -----------------------------------------------------------------------------
 
 model::Outcome Coordinator::take_report(const model::CheckReport& report) {
-  advance_roster();  // first, so that a pause of this process is noticed
+  advance_term();  // first, so that a pause of this process is noticed
   roster_.note_report(report.server, report.plan, now());
   if (report.server != roster_.leader()) contact_.note_report();
-  advance_roster();
+  advance_term();
   if (roster_.is_current(report.plan)) {
     judges_since_ = std::min(judges_since_, now());
     for (const model::CheckObservation& observation : report.observations) judge(observation, report.server);
@@ -269,7 +269,6 @@ model::Outcome Coordinator::take_report(const model::CheckReport& report) {
   if (!verdicts_.empty()) tick_in(Duration::zero());
   CheckPlan plan = roster_.take_plan(report.server);
   plan.pending = list_pending();
-  if (!index_.is_scanning()) silences_.seal();
   if (report.server != roster_.leader() || now() >= decides_alone_from_)
     silences_.note_kept(report.kept_journal);
   plan.silences = silences_.read(report.silences, contact_.connected_for());
@@ -278,8 +277,7 @@ model::Outcome Coordinator::take_report(const model::CheckReport& report) {
 
 /// A term counts once it has advanced the TTLs, and all servers have had time to report their probes.
 Stall Coordinator::measure_stall() {
-  advance_roster();
-  if (!index_.is_scanning()) silences_.seal();
+  advance_term();
   const bool has_results = index_.load().rate == 0 || judges_since_ <= now() - Roster::kLate;
   term_counts_ = term_counts_ || (has_results && silences_.outlasts_term());
   return {contact_.unreachable_for(), writes_.stalled_for(now()), !term_counts_};
@@ -341,7 +339,8 @@ bool Coordinator::is_news(const std::string& key, const model::HealthCheck& reco
 
 // --- the leader's own writes -------------------------------------------------------------------------------
 
-void Coordinator::advance_roster() {
+void Coordinator::advance_term() {
+  if (!index_.is_scanning()) silences_.seal();
   if (now() - contact_.advanced_at() >= Contact::kOutage) reaps_from_ = now();
   roster_.advance(now(), server_.log().peer_addresses().size());
   bool expects_reports = true;
@@ -393,7 +392,7 @@ void Coordinator::tick_in(Duration delay) {
 
 void Coordinator::tick() {
   tick_in(kTick);
-  advance_roster();
+  advance_term();
   std::size_t steps = 0;
   const auto has_room = [&] {
     return now() >= writes_from_ && own_writes_ < kMaxOwnWrites && steps++ < 2 * kMaxOwnWrites;

@@ -100,7 +100,7 @@ class Coordinator {
   void write(const std::string& key, model::TxnOperations operations,
              UniqueFunction<void(bool applied)> ended);
   void end_write(const WriteLedger::Write& entry, bool committed);
-  void advance_roster();
+  void advance_term();
   void hand_over();
   Duration now() const { return env_.clock().monotonic(); }
 

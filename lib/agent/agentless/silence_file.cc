@@ -29,30 +29,30 @@ void SilenceFile::load() {
 }
 
 void SilenceFile::poll_later() {
-  timer_->start(std::chrono::milliseconds(100), [this] { save_if_changed(); });
+  timer_->start(std::chrono::milliseconds(100), [this] { is_due() ? save() : poll_later(); });
 }
 
-void SilenceFile::save_if_changed() {
+bool SilenceFile::is_due() const {
   constexpr Duration kMinPause = std::chrono::milliseconds(500), kPerCheck = std::chrono::microseconds(20);
-  const Duration now = env_.clock().monotonic();
-  const bool is_empty = copy_.size() == 0;
   const std::uint64_t journal = copy_.counted_journal();
-  const bool is_awaited = !is_empty && journal != 0 && journal != copy_.kept_journal();  // by the leader
-  const bool may_repeat = now - saved_at_ >= kMinPause + kPerCheck * static_cast<std::int64_t>(copy_.size());
+  const bool leader_waits = copy_.size() > 0 && journal != 0 && journal != copy_.kept_journal();
+  if (leader_waits && !has_failed_) return true;
+  const Duration pause = kMinPause + kPerCheck * static_cast<std::int64_t>(copy_.size());
+  if (env_.clock().monotonic() - saved_at_ < pause) return false;
+  if (copy_.size() == 0) return may_exist_;
   // A long TTL can keep a check listed for hours, so time alone causes ever fewer writes.
-  const bool has_changed = copy_.position() != saved_position_ ||
-                           copy_.connected_for() > saved_connected_for_ + saved_connected_for_ / 8;
-  const bool is_due =
-      is_awaited ? may_repeat || !has_failed_ : may_repeat && (is_empty ? may_exist_ : has_changed);
-  if (!is_due) return poll_later();
+  return leader_waits || copy_.position() != saved_position_ ||
+         copy_.connected_for() > saved_connected_for_ + saved_connected_for_ / 8;
+}
 
+void SilenceFile::save() {
   const auto status = std::make_shared<Status>();
   auto work = [status, page = copy_.snapshot(), &files = env_.files(), path = path_] {
     *status = page.entries.empty() ? files.remove(path) : files.replace(path, codec::to_msgpack(page));
     if (page.entries.empty() && status->code() == Code::kNotFound) *status = Status();
   };
-  const auto done = [this, status, is_empty, journal, position = copy_.position(),
-                     time = copy_.connected_for()] {
+  const auto done = [this, status, is_empty = copy_.size() == 0, journal = copy_.counted_journal(),
+                     position = copy_.position(), time = copy_.connected_for()] {
     task_.report(*status);
     saved_at_ = env_.clock().monotonic();
     has_failed_ = !status->ok();

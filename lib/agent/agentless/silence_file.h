@@ -19,7 +19,8 @@ class SilenceFile {
  private:
   void load();
   void poll_later();
-  void save_if_changed();
+  bool is_due() const;
+  void save();
 
   env::Env& env_;
   const std::string path_;
