@@ -2,6 +2,7 @@
 
 import glob
 import pathlib
+import sysconfig
 
 from conan import ConanFile
 
@@ -29,7 +30,9 @@ class StandIn(ConanFile):
     def package_info(self):
         self.cpp_info.includedirs = []
         if self.name in PACKAGES:
-            package, target, self.cpp_info.system_libs = PACKAGES[self.name]
+            # Files, as in the recipes: CMake would resolve the system library "yaml" to the target of that name.
+            package, target, self.cpp_info.libs = PACKAGES[self.name]
+            self.cpp_info.libdirs = [f"/usr/lib/{sysconfig.get_config_var('MULTIARCH')}"]
             self.cpp_info.set_property("cmake_file_name", package)
             self.cpp_info.set_property("cmake_target_name", target)
         elif self.name == "openssl":
