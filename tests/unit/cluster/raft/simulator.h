@@ -68,7 +68,7 @@ class Simulator {
       machines_[i].id = id(i);
       machines_[i].drift = static_cast<std::int64_t>(draw_.below(2 * faults_.drift + 1)) - faults_.drift;
       machines_[i].timeout = millis(faults_.unequal && draw_.below(2) == 0 ? 4000 : 1000);
-      machines_[i].founder = i < servers_;
+      machines_[i].known_new = i >= servers_;  // it may be made a voter without a log
       if (i >= servers_) continue;
       (void)machines_[i].disk.append(std::span(&first, 1));
       start(i);
@@ -180,7 +180,7 @@ class Simulator {
     std::int64_t drift = 0;
     Time wake_at = kNever, paused_until{}, stalls_until{}, full_until{};
     Duration timeout{}, jumped{};
-    bool founder = false;
+    bool known_new = false;  ///< its peers confirm that it has lost no data
     Time slow_until{};
     std::deque<std::variant<SnapshotRequest, Entry>> backlog{};  ///< committed, and not yet applied
     std::deque<Proposal> proposals{};
@@ -315,7 +315,7 @@ class Simulator {
     if (!machine.start(options, draw_.next(), clock(machine)))
       return fail(machine.id + " cannot start again");
     note_installed(machine, machine.disk.snapshot.last);
-    if (!machine.founder) machine.core->set_origin(Origin::kNew);  // it may be made a voter without a log
+    if (machine.known_new) machine.core->set_origin(Origin::kNew);
     settle(at);
   }
 
@@ -662,9 +662,26 @@ class Simulator {
     const Result<Index> index = core.change(clock(machines_[at]), {kind, id(whom), id(whom) + ":1"});
     if (index.ok() && *index > before && !settled) fail("two changes of members at once");
     if (index.ok() && *index > before && !own) fail("a change of members before an entry of the own term");
+    if (index.ok()) confirm_late_founders(core.configuration());
     settle(at);
     if (index.ok() && machines_[whom].core == nullptr && machines_[whom].life == 0) start(whom);
     if (draw_.below(4) == 0) change_members(at);
+  }
+
+  /// A founder that has never caught up abstains, so a change can leave no quorum that votes; see
+  /// transcripts/late_founder.txt. Only in that case do its peers confirm that it is new, as in RaftNode.
+  void confirm_late_founders(const Configuration& members) {
+    const auto takes_part = [&](const Server& server) {
+      const Simulated& machine = machines_[number(server.id)];
+      return machine.known_new || (machine.disk.hard.term > 0 && !machine.disk.hard.recovering);
+    };
+    if (members.quorum(takes_part)) return;
+    for (const Server& server : members.servers) {
+      if (takes_part(server)) continue;
+      Simulated& founder = machines_[number(server.id)];
+      founder.known_new = true;
+      if (founder.core) founder.core->set_origin(Origin::kNew);
+    }
   }
 
   // --- the end --------------------------------------------------------------------------------------------

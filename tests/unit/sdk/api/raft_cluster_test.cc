@@ -155,6 +155,17 @@ TEST_CASE_METHOD(SimulatedRaft, "a founder that starts late still votes", "[raft
   CHECK(code_of(nodes[3]->propose("late")) == Code::kOk);
 }
 
+TEST_CASE_METHOD(SimulatedRaft, "a founder that starts late completes a removal", "[raft_node]") {
+  for (int i = 1; i <= 2; ++i) REQUIRE(launch(i).ok());
+  REQUIRE(code_of(nodes[1]->propose("early")) == Code::kOk);
+  REQUIRE(code_of(nodes[1]->remove_member(member(2).id, {.timeout = 5s})) == Code::kUnknownOutcome);
+  run(5s);
+  REQUIRE(launch(3).ok());
+  CHECK(code_of(nodes[3]->propose("late")) == Code::kOk);
+  CHECK(view(3).members.size() == 2);
+  CHECK(states[3]->counts["early"] == 1);
+}
+
 TEST_CASE_METHOD(SimulatedRaft, "a new server adds itself through a contact", "[raft_node]") {
   queued = GENERATE(false, true);
   form();
