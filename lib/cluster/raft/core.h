@@ -243,7 +243,7 @@ class Core {
   const std::vector<Progress>& followers() const noexcept { return followers_; }
   /// When it last heard from a leader, or from a quorum as the leader; 0: never. REQUIRES: it does not lead.
   Time last_contact() const noexcept { return contact_; }
-  /// When its applied state was last known to be current; 0: never. REQUIRES: it does not lead.
+  /// When its applied state was last known to be current; 0: never. Not updated while it leads.
   Time current_at() const noexcept { return freshness_.current_at(); }
   const CoreOptions& options() const noexcept { return options_; }
 

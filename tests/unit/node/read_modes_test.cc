@@ -1,5 +1,8 @@
 // What a server may answer in each consistency mode after a pause, a restart or a loss of quorum.
 
+#include <algorithm>
+#include <string_view>
+
 #include <catch2/catch.hpp>
 
 #include "lib/cluster/raft/snapshot.h"
@@ -59,6 +62,32 @@ TEST_CASE_METHOD(ModesFleet, "A deposed leader renews no session that its succes
       [&] { REQUIRE(wait_for(backend(follower).apply(command, {})).ok()); },
       [&] { return backend(leader).renew_session(command.session.id.str(), {}); });
   CHECK(renewed.status().code() == Code::kNotFound);
+}
+
+TEST_CASE_METHOD(ModesFleet, "A server that counts its votes after a pause reports the age of its state",
+                 "[node][read-modes]") {
+  const auto has_logged = [&, since = world.now()](std::string_view text) {
+    return std::ranges::any_of(machine(follower).log_lines(), [&](const env::SimLogLine& line) {
+      return line.at >= since && line.message.starts_with(text);
+    });
+  };
+  world.set_link({.min_delay = 40ms, .max_delay = 40ms});
+  begin(agent(leader).control().transfer_leadership(agent(follower).facts().node_id, {}));
+  REQUIRE(world.run_until([&] { return has_logged("entering candidate state"); }, 1s));
+  world.run_for(20ms);
+  world.pause(machine(follower), 10s);
+  world.run_for(300ms);
+  isolate(follower);
+  world.run_for(5s);
+  REQUIRE(put(leader, "a", "new").ok());
+  REQUIRE_FALSE(has_logged("election won"));
+  REQUIRE(world.run_until([&] { return has_logged("election won"); }, 10s));
+
+  model::Read read;
+  read.consistency = Consistency::kStale;
+  const auto answer = wait_for(backend(follower).query(model::GetKey{"a"}, read));
+  REQUIRE(answer.ok());
+  CHECK(answer->meta.last_contact >= 10s);
 }
 
 TEST_CASE("A deposed leader accepts a token that its successor created", "[node][read-modes]") {

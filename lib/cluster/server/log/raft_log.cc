@@ -1,5 +1,6 @@
 #include "lib/cluster/server/log/raft_log.h"
 
+#include <algorithm>
 #include <new>
 #include <optional>
 #include <string>
@@ -8,6 +9,15 @@
 #include "lib/model/command.h"
 
 namespace discovery::server {
+namespace {
+
+/// A leader that resumes from a pause may answer before it notices that it was deposed.
+Duration leader_silence(const raft::Core& core, Duration now) {
+  const Duration overdue = now - std::min(now, core.next_heartbeat());
+  return !core.followers().empty() && overdue > core.options().election_timeout ? overdue : Duration::zero();
+}
+
+}  // namespace
 
 // --- raft log ----------------------------------------------------------------------------------------------
 
@@ -81,17 +91,16 @@ std::string RaftLog::leader_address() const {
 Duration RaftLog::last_contact() const {
   const raft::Core& core = node_->core();
   const Duration now = env_.clock().monotonic();
-  if (core.role() != raft::Role::kLeader) return now - std::max(core.current_at(), started_);
-  // A leader that resumes from a pause may answer before it notices that it was deposed.
-  const Duration overdue = now - std::min(now, core.next_heartbeat());
-  return !core.followers().empty() && overdue > core.options().election_timeout ? overdue : Duration::zero();
+  // Winning an election does not make the state current: the votes may have waited during a pause.
+  const bool is_established = core.role() == raft::Role::kLeader && (node_->leads() || core.is_alone());
+  return is_established ? leader_silence(core, now) : now - std::max(core.current_at(), started_);
 }
 
 model::LogStanding RaftLog::standing() const {
   const raft::Core& core = node_->core();
   std::optional<Duration> contact;
   if (core.role() == raft::Role::kLeader) {
-    contact = last_contact();
+    contact = leader_silence(core, env_.clock().monotonic());
   } else if (core.last_contact() > Duration::zero()) {
     contact = env_.clock().monotonic() - core.last_contact();
   }
