@@ -237,6 +237,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   Async<model::SavedState> archive_state();
   /// Empty if the server has no data directory.
   std::string temporary_path();
+  Async<Unit> await_feature_levels(const FeatureUse& use);
   Async<state::LeftOut> restore_archive(const base::Blob& archive);
   void lead(bool leads) override;
   void changed() override;

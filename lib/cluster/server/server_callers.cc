@@ -122,18 +122,12 @@ std::string login_author(const state::Store& store, const std::string& secret) {
   return subject.empty() ? "" : model::VersionAuthor{token->accessor, subject}.stored();
 }
 
-/// Fails while a live member has yet to answer its first poll, as just after a bootstrap or a join. A refusal
-/// for its feature level would look permanent to the caller. `autopilot` is null unless this server leads
-/// others.
-Status check_levels_known(const model::Command& command, Autopilot* autopilot, const RaftLog* log) {
+/// Fails while a member's feature level is about to be known, because a refusal would look permanent to the
+/// caller. `autopilot` is null unless this server leads others.
+Status check_levels_known(const model::Command& command, Autopilot* autopilot) {
   if (autopilot == nullptr || model::feature_of(command).level == 0) return {};
-  const auto is_known = [&](const auto& server) { return autopilot->supports(server.id, {}); };
-  if (std::ranges::all_of(log->node().core().configuration().servers, is_known)) return {};
-  for (const model::ClusterServer& server : autopilot->cluster().servers) {
-    if (!is_known(server) && server.status == static_cast<int>(gossip::Member::Status::kAlive))
-      return model::feature_level_missing(command, server.address);
-  }
-  return {};
+  const model::ClusterServer* const server = autopilot->unpolled_server();
+  return server == nullptr ? Status() : model::feature_level_missing(command, server->address);
 }
 
 }  // namespace
@@ -182,8 +176,7 @@ Async<model::Outcome> Server::apply_for_caller(model::Command&& command, const C
   }
   const auto deferral = [this](const model::Command& wanted) {
     const Status status = defers_writes();
-    return status.ok() ? check_levels_known(wanted, leader_ ? autopilot_.get() : nullptr, options_.raft_log)
-                       : status;
+    return status.ok() ? check_levels_known(wanted, leader_ ? autopilot_.get() : nullptr) : status;
   };
   if (!deferral(command).ok()) {
     return route_.ask<model::Outcome>(

@@ -44,6 +44,12 @@ base::Blob keep_external_checks_claim(base::Blob image, const ImageFacts& facts,
   return state::with_node(std::move(image), node);
 }
 
+std::string missing_level_message(const FeatureUse& use, const std::string& address) {
+  return "this snapshot needs feature level " + std::to_string(use.level) + " (" + use.feature +
+         "), which the server at " + address +
+         " has not reported: upgrade, start or remove that server first";
+}
+
 }  // namespace
 
 Async<state::LeftOut> Server::restore_state(model::IncomingArchive archive, const Call& call) {
@@ -51,6 +57,16 @@ Async<state::LeftOut> Server::restore_state(model::IncomingArchive archive, cons
   if (!leader_) return model::no_leader();
   return base::and_then<state::LeftOut>(uploads_.receive(std::move(archive), temporary_path()),
                                         [this](const base::Blob& stored) { return restore_archive(stored); });
+}
+
+/// Waits like a write for members that have yet to report their feature level.
+Async<Unit> Server::await_feature_levels(const FeatureUse& use) {
+  if (use.level == 0 || !autopilot_ || autopilot_->unpolled_server() == nullptr) return Unit();
+  return route_.ask<Unit>([this, use](model::Backend& /*leader*/) -> Async<Unit> {
+    const model::ClusterServer* const server = leader_ ? autopilot_->unpolled_server() : nullptr;
+    if (server == nullptr) return Unit();
+    return Status(Code::kNotLeader, missing_level_message(use, server->address));
+  });
 }
 
 /// A state that cannot be read must not come into the log: it is tried beside the running one first.
@@ -72,25 +88,26 @@ Async<state::LeftOut> Server::restore_archive(const base::Blob& archive) {
     }
     return read;
   };
+  const auto replace = [this, facts](raft::StoredSnapshot good) -> Async<state::LeftOut> {
+    if (const model::ClusterServer* const old = server_below(facts->use.level))
+      return invalid_argument(missing_level_message(facts->use, old->address));
+    if (Status status = facts->use.vault_ca ? check_vault_support() : Status(); !status.ok()) return status;
+    // The cluster that saved the archive went on to later indexes, which are the fences of its locks.
+    const std::optional<std::string> own = log_->cluster_id();
+    Index from = good.meta.index;
+    if (own && (own->empty() || *own != good.meta.cluster_id || from > log_->last_index()))
+      from = raft::index_after_lost_history(from, env_.clock().wall());
+    auto image = [this, facts, saved = std::move(good.state)] {
+      return keep_external_checks_claim(saved, *facts, state::agentless_node(store().snapshot()));
+    };
+    return log_->replace_state(std::move(image), from);
+  };
   return base::and_then<state::LeftOut>(
       env::computed_by<raft::StoredSnapshot>(*archivist_, std::move(unpack)),
-      [this, facts](raft::StoredSnapshot good) -> Async<state::LeftOut> {
-        if (const model::ClusterServer* const old = server_below(facts->use.level)) {
-          return invalid_argument("this snapshot needs feature level " + std::to_string(facts->use.level) +
-                                  " (" + facts->use.feature + "), which the server at " + old->address +
-                                  " has not reported: upgrade, start or remove that server first");
-        }
-        if (Status status = facts->use.vault_ca ? check_vault_support() : Status(); !status.ok())
-          return status;
-        // The cluster that saved the archive went on to later indexes, which are the fences of its locks.
-        const std::optional<std::string> own = log_->cluster_id();
-        Index from = good.meta.index;
-        if (own && (own->empty() || *own != good.meta.cluster_id || from > log_->last_index()))
-          from = raft::index_after_lost_history(from, env_.clock().wall());
-        auto image = [this, facts, saved = std::move(good.state)] {
-          return keep_external_checks_claim(saved, *facts, state::agentless_node(store().snapshot()));
-        };
-        return log_->replace_state(std::move(image), from);
+      [this, facts, replace](raft::StoredSnapshot good) {
+        return base::and_then<state::LeftOut>(
+            await_feature_levels(facts->use),
+            [replace, good = std::move(good)](Unit) mutable { return replace(std::move(good)); });
       });
 }
 

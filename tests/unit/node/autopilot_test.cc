@@ -178,6 +178,17 @@ TEST_CASE("the feature level of a missing server outlasts restarts and restores"
   CHECK(fleet.wait_for(fleet.backend(0).apply(protection, {})).status().message().empty());
 }
 
+TEST_CASE("a restore into a new cluster waits for the servers' feature levels", "[node][autopilot]") {
+  Fleet source(9, 1);
+  const model::ProtectionCommand protection{.policy = {.service = "web", .threshold = 0.5}};
+  REQUIRE(source.wait_for(source.backend(0).apply(protection, {})).ok());
+  const std::string archive = source.wait_for(source.agent(0).control().save_state({}, false))->archive;
+  Fleet fleet(GENERATE(1U, 2U, 3U));
+  const std::size_t leader = fleet.await_leader();
+  CHECK(
+      fleet.wait_for(fleet.agent(leader).control().restore_state({archive}, {})).status().message().empty());
+}
+
 TEST_CASE("an upgraded non-voter gets no vote while its snapshot may lack data", "[node][autopilot]") {
   Piloted fleet(1);
   const std::size_t leader = fleet.order[0];

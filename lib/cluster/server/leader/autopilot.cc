@@ -299,6 +299,15 @@ bool Autopilot::supports(const std::string& id, const FeatureUse& use) const {
   return level && *level >= use.for_level(*level).level;
 }
 
+const model::ClusterServer* Autopilot::unpolled_server() {
+  const auto is_known = [&](const auto& server) { return supports(server.id, {}); };
+  if (std::ranges::all_of(core().configuration().servers, is_known)) return nullptr;
+  for (const model::ClusterServer& server : cluster().servers) {
+    if (!is_known(server) && server.status == static_cast<int>(Member::Status::kAlive)) return &server;
+  }
+  return nullptr;
+}
+
 /// The leader refuses writes above the level of any member, so a scan stays valid for the members that it
 /// began with.
 bool Autopilot::supports_state(const std::string& id) const {

@@ -51,6 +51,8 @@ class Autopilot {
   std::optional<Duration> stable_for(const std::string& id) const;
   /// The last known level, from a poll or from the replicated state; 0 if there is none.
   unsigned feature_level_of(const std::string& id) const { return levels_.find(id).value_or(0); }
+  /// A live member that has yet to answer its first poll, as just after a bootstrap or a join; or null.
+  const model::ClusterServer* unpolled_server();
   /// Whether a server is known to support these features.
   bool supports(const std::string& id, const FeatureUse& use) const;
   /// Whether a server is known to support every feature that the state uses, and to have dropped no data.
