@@ -120,12 +120,30 @@ bool Story::recover() {
   return false;
 }
 
+/// Raft can recover from a move before gossip does, which then declares the old address failed.
+std::string Story::gossip_defect() {
+  for (std::size_t at = 0; at < kServers; ++at) {
+    const auto members = fleet_.wait_for(fleet_.agent(at).parts().local->members(false, {}, {}));
+    if (!members.ok()) return name_of(at) + ": " + members.status().message();
+    for (std::size_t peer = 0; peer < kServers; ++peer) {
+      const auto is_peer = [&](const model::Member& member) {
+        return member.name == name_of(peer) && member.address == fleet_.machine(peer).address() &&
+               member.status == static_cast<int>(gossip::Member::Status::kAlive);
+      };
+      if (std::ranges::none_of(*members, is_peer))
+        return name_of(at) + " does not see " + name_of(peer) + " alive at its address";
+    }
+  }
+  return {};
+}
+
 std::string Story::liveness_defect() {
   for (std::size_t at = 0; at < fleet_.size(); ++at) {
     if (!fleet_.failure(at).empty()) heal(at);
     if (!awake(at)) return fleet_.machine(at).name() + " is paused";
   }
   if (std::string defect = fleet_.cluster_defect(); !defect.empty()) return defect;
+  if (std::string defect = gossip_defect(); !defect.empty()) return defect;
   for (std::size_t at = 0; at < fleet_.size(); ++at) {
     const std::string& name = fleet_.machine(at).name();
     const std::string value = std::to_string(++moment_);

@@ -134,6 +134,7 @@ class Story {
   [[noreturn]] void stop(const std::string& why);
   void require(const std::string& otherwise, Duration limit, const std::function<bool()>& reached);
   bool recover();
+  std::string gossip_defect();
   std::string liveness_defect();
   bool catalog_is_true();
   void check_histories();
