@@ -367,8 +367,8 @@ void Core::step_back() {
 
 void Core::hear_leader(const Message& message, bool heartbeat) {
   if (message.cluster.committed) adopt_cluster(message.cluster.id);
-  // After a pause or a partition, the first messages have waited in a socket.
-  if (contact_ > Time{} && now_ - contact_ > std::max(kShortestSilence, 3 * pace_))
+  // After a pause or a partition, also one since the start, the first messages have waited in a socket.
+  if (now_ - contact_ > std::max(kShortestSilence, 3 * pace_))
     backlog_until_ = now_ + 2 * heartbeat_interval();
   if (heartbeat) {
     const Duration interval = now_ - heartbeat_;

@@ -30,7 +30,8 @@ void Core::lead() {
 }
 
 void Core::stop_leading() {
-  contact_ = std::max(last_majority(), led_since_);
+  // An election is no contact by itself: the votes may have waited in a socket during a pause.
+  contact_ = std::max(last_majority(), ready() ? led_since_ : contact_);
   if (ready()) freshness_.observe(contact_, commit_);
   for (const Read& each : std::exchange(reads_, {})) answer_read(each, 0);
   followers_.clear();

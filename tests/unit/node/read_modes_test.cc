@@ -36,6 +36,11 @@ struct ModesFleet : Fleet {
     REQUIRE(world.run_until([&] { return result->has_value(); }, 1min));
     return **result;
   }
+  Result<model::Answer> stale_read(std::size_t at) {
+    model::Read read;
+    read.consistency = Consistency::kStale;
+    return wait_for(backend(at).query(model::GetKey{"a"}, read));
+  }
   bool has_text(const Result<model::SavedState>& saved, std::string_view text) {
     REQUIRE(saved.ok());
     return raft::read_archive(saved->archive)->state.find(text) != std::string::npos;
@@ -64,30 +69,47 @@ TEST_CASE_METHOD(ModesFleet, "A deposed leader renews no session that its succes
   CHECK(renewed.status().code() == Code::kNotFound);
 }
 
-TEST_CASE_METHOD(ModesFleet, "A server that counts its votes after a pause reports the age of its state",
-                 "[node][read-modes]") {
-  const auto has_logged = [&, since = world.now()](std::string_view text) {
-    return std::ranges::any_of(machine(follower).log_lines(), [&](const env::SimLogLine& line) {
+TEST_CASE("A server that counts its votes after a pause reports the age of its state", "[node][read-modes]") {
+  ModesFleet fleet(GENERATE(1U, 3U));
+  const Duration connected_for =
+      GENERATE(300ms, 6000ms);  // the longer time also queues the successor's entries
+  const std::size_t candidate = fleet.follower;
+  const auto has_logged = [&, since = fleet.world.now()](std::string_view text) {
+    return std::ranges::any_of(fleet.machine(candidate).log_lines(), [&](const env::SimLogLine& line) {
       return line.at >= since && line.message.starts_with(text);
     });
   };
-  world.set_link({.min_delay = 40ms, .max_delay = 40ms});
-  begin(agent(leader).control().transfer_leadership(agent(follower).facts().node_id, {}));
-  REQUIRE(world.run_until([&] { return has_logged("entering candidate state"); }, 1s));
-  world.run_for(20ms);
-  world.pause(machine(follower), 10s);
-  world.run_for(300ms);
-  isolate(follower);
-  world.run_for(5s);
-  REQUIRE(put(leader, "a", "new").ok());
+  fleet.world.set_link({.min_delay = 40ms, .max_delay = 40ms});
+  Fleet::begin(
+      fleet.agent(fleet.leader).control().transfer_leadership(fleet.agent(candidate).facts().node_id, {}));
+  REQUIRE(fleet.world.run_until([&] { return has_logged("entering candidate state"); }, 1s));
+  fleet.world.run_for(20ms);
+  fleet.world.pause(fleet.machine(candidate), 20s);
+  fleet.world.run_for(connected_for);
+  fleet.isolate(candidate);
+  fleet.world.run_for(5s);
+  REQUIRE(fleet.put(fleet.leader, "a", "new").ok());
   REQUIRE_FALSE(has_logged("election won"));
-  REQUIRE(world.run_until([&] { return has_logged("election won"); }, 10s));
-
-  model::Read read;
-  read.consistency = Consistency::kStale;
-  const auto answer = wait_for(backend(follower).query(model::GetKey{"a"}, read));
+  REQUIRE(fleet.world.run_until([&] { return has_logged("election won"); }, 20s));
+  fleet.world.run_for(5ms);
+  const auto answer = fleet.stale_read(candidate);
   REQUIRE(answer.ok());
-  CHECK(answer->meta.last_contact >= 10s);
+  CHECK(answer->meta.last_contact >= 20s);
+}
+
+TEST_CASE("A server that is paused at its start does not take queued entries for current",
+          "[node][read-modes]") {
+  ModesFleet fleet(GENERATE(1U, 2U, 3U));
+  fleet.crash(fleet.follower);
+  REQUIRE(fleet.put(fleet.leader, "b", "missed").ok());
+  fleet.restart(fleet.follower);
+  fleet.world.pause(fleet.machine(fleet.follower), 20s);
+  fleet.world.run_for(6s);
+  fleet.isolate(fleet.follower);
+  REQUIRE(fleet.put(fleet.leader, "a", "new").ok());
+  REQUIRE(fleet.world.run_until([&] { return !fleet.machine(fleet.follower).paused(); }, 20s));
+  fleet.world.run_for(50ms);
+  CHECK(fleet.stale_read(fleet.follower).status().code() == Code::kUnavailable);
 }
 
 TEST_CASE("A deposed leader accepts a token that its successor created", "[node][read-modes]") {
