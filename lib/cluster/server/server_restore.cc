@@ -89,6 +89,7 @@ Async<state::LeftOut> Server::restore_archive(const base::Blob& archive) {
     return read;
   };
   const auto replace = [this, facts](raft::StoredSnapshot good) -> Async<state::LeftOut> {
+    if (!leader_) return model::no_leader();
     if (const model::ClusterServer* const old = server_below(facts->use.level))
       return invalid_argument(missing_level_message(facts->use, old->address));
     if (Status status = facts->use.vault_ca ? check_vault_support() : Status(); !status.ok()) return status;
