@@ -183,7 +183,13 @@ def start_on_faulty_disks(*flags):
 def revoked_token():
     processes, (leader, full, _) = start_on_faulty_disks(DEFAULT_DENY)
     token = write(leader, "acl/token", {"Policies": [{"Name": "global-management"}]})
-    wait_for("the token at the follower", lambda: len(call(full, "acl/tokens?stale") or []) == 3)
+
+    def follower_has_token():
+        """Until it has caught up, it forwards stale reads to the leader, whose last contact is 0."""
+        reply = attempt(full, "GET", "/v1/acl/tokens?stale", None, {"X-Consul-Token": ROOT_TOKEN})
+        return reply.status == 200 and int(reply.headers["X-Consul-LastContact"]) > 0 and len(reply.value) == 3
+
+    wait_for("the token at the follower", follower_has_token)
     (Run.folder / f"{full}.disk").write_text("full")
     for _ in range(30):  # more than the leader sends ahead
         write(leader, "kv/filler", "f" * 400_000)
