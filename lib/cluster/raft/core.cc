@@ -368,8 +368,12 @@ void Core::step_back() {
 void Core::hear_leader(const Message& message, bool heartbeat) {
   if (message.cluster.committed) adopt_cluster(message.cluster.id);
   // After a pause or a partition, also one since the start, the first messages have waited in a socket.
-  if (now_ - contact_ > std::max(kShortestSilence, 3 * pace_))
-    backlog_until_ = now_ + 2 * heartbeat_interval();
+  // A gap may be a further pause, in which nothing was read, so it counts for at most one heartbeat.
+  if (const Duration gap = now_ - contact_; gap > std::max(kShortestSilence, 3 * pace_)) {
+    backlog_left_ = 2 * heartbeat_interval();
+  } else {
+    backlog_left_ -= std::min({gap, heartbeat_interval(), backlog_left_});
+  }
   if (heartbeat) {
     const Duration interval = now_ - heartbeat_;
     if (pace_ > Duration::zero()) {
@@ -392,7 +396,7 @@ void Core::note_freshness(const AppendRequest& request) {
   const Index announced = std::max(request.commit, request.current);
   leader_commit_ = std::max(leader_commit_, announced);
   if (announced == 0 && (leader_commit_ == 0 || disk_full() || disk_hangs())) return;
-  if (now_ >= backlog_until_) freshness_.observe(now_, leader_commit_);
+  if (backlog_left_ == Duration::zero()) freshness_.observe(now_, leader_commit_);
 }
 
 bool Core::disk_hangs() const noexcept {

@@ -241,7 +241,7 @@ class Core {
   const Configuration& configuration() const noexcept { return log_.configuration(); }
   /// Whom it sends the log to, while it leads.
   const std::vector<Progress>& followers() const noexcept { return followers_; }
-  /// When it last heard from a leader, or from a quorum as the leader; 0: never. REQUIRES: it does not lead.
+  /// When it last heard from a leader, or from a quorum as the leader; 0: never. Not updated while it leads.
   Time last_contact() const noexcept { return contact_; }
   /// When its applied state was last known to be current; 0: never. Not updated while it leads.
   Time current_at() const noexcept { return freshness_.current_at(); }
@@ -463,7 +463,7 @@ class Core {
   Time contact_{}, heartbeat_{};  ///< when the leader was last heard, and its last heartbeat
   Duration pace_{};               ///< of its heartbeats
   Index leader_commit_ = 0;       ///< the highest that the present leader has announced
-  Time backlog_until_{};          ///< until then, messages may be as old as the silence before them
+  Duration backlog_left_{};       ///< while positive, messages may have waited in a socket
   Freshness freshness_;
   Time promised_until_{};
   std::string promised_to_;

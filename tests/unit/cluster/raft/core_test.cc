@@ -78,6 +78,25 @@ TEST_CASE_METHOD(ScriptedCore, "A restarted follower honors the lease of a leade
   CHECK(grants_vote("c", 3));
 }
 
+TEST_CASE_METHOD(ScriptedCore, "A follower that pauses again in its backlog does not take it for current",
+                 "[raft][core]") {
+  const auto hear_after = [&](Duration gap) {
+    now += gap;
+    receive("b", 2, AppendRequest{.previous = {1, 1}, .commit = 1});
+    core->applied(1);
+  };
+  const Duration heartbeat = core->options().election_timeout / 10;
+  for (int i = 0; i < 5; ++i) hear_after(heartbeat);
+  const Time paused_at = now;
+  REQUIRE(core->current_at() == paused_at);
+  hear_after(std::chrono::seconds(20));
+  hear_after(GENERATE(1, 2, 4) * heartbeat);
+  hear_after(std::chrono::milliseconds(1));
+  CHECK(core->current_at() == paused_at);
+  hear_after(heartbeat);
+  CHECK(core->current_at() == now);
+}
+
 TEST_CASE_METHOD(ScriptedCore, "Slow followers do not excuse a leader's stalled disk", "[raft][core]") {
   become_leader();
   const Index first = core->last().index;
