@@ -33,6 +33,7 @@
 namespace discovery::server {
 
 class ReadRounds;
+struct CheckedImage;
 
 /// What a server is told about itself.
 struct ServerOptions {
@@ -239,6 +240,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   std::string temporary_path();
   Async<Unit> await_feature_levels(const FeatureUse& use);
   Async<state::LeftOut> restore_archive(const base::Blob& archive);
+  Async<state::LeftOut> replace_state(CheckedImage image);
   void lead(bool leads) override;
   void changed() override;
   void set_lease(Duration until) override;

@@ -1,6 +1,5 @@
 // Restoring a server's state from a snapshot archive.
 
-#include <memory>
 #include <new>
 #include <optional>
 #include <string>
@@ -15,33 +14,52 @@
 #include "lib/foundation/env/computed_by.h"
 
 namespace discovery::server {
-namespace {
 
-/// What the trial of an image has found.
-struct ImageFacts {
+/// A snapshot whose state has loaded in a trial.
+struct CheckedImage {
+  raft::StoredSnapshot saved;
   FeatureUse use;
   model::NodePtr agentless_node;
   Index last_index = 0;
 };
 
+namespace {
+
+/// Loads the state beside the running one, because a state that cannot be read must not enter the log.
+Result<CheckedImage> check_image(const base::Blob& archive) {
+  Result<raft::StoredSnapshot> read = raft::open_archive(archive);
+  if (!read.ok()) return read.status();
+  try {
+    StateMachine trial([](Index, const state::Touched&, const state::Aftermath&) {});
+    if (const auto loaded = trial.restore(read->meta.index, read->state); !loaded.ok())
+      return loaded.status();
+    const state::Snapshot tried = trial.store().snapshot();
+    return CheckedImage{*std::move(read), features_in_use(tried), state::agentless_node(tried),
+                        tried.last_index()};
+  } catch (const std::bad_alloc&) {
+    return Status(Code::kResourceExhausted,
+                  "the leader has too little memory to load the snapshot in addition to its state; nothing "
+                  "was changed");
+  }
+}
+
 /// Whether external checks depend on the servers follows from their settings, which no restore changes.
 /// `current` is the agentless node of the running state, or null.
-base::Blob keep_external_checks_claim(base::Blob image, const ImageFacts& facts,
-                                      const model::NodePtr& current) {
-  const model::NodePtr& saved = facts.agentless_node;
+base::Blob keep_external_checks_claim(const CheckedImage& image, const model::NodePtr& current) {
+  const model::NodePtr& saved = image.agentless_node;
   if (!current || (saved && state::claims_external_checks(current) == state::claims_external_checks(saved)))
-    return image;
+    return image.saved.state;
   model::Node node;
   if (saved) {
     node = *saved;
   } else {
     node.name = current->name;
     node.datacenter = current->datacenter;
-    node.index.create = facts.last_index;
+    node.index.create = image.last_index;
   }
-  node.index.modify = facts.last_index;
+  node.index.modify = image.last_index;
   node.meta = current->meta;
-  return state::with_node(std::move(image), node);
+  return state::with_node(image.saved.state, node);
 }
 
 std::string missing_level_message(const FeatureUse& use, const std::string& address) {
@@ -69,47 +87,33 @@ Async<Unit> Server::await_feature_levels(const FeatureUse& use) {
   });
 }
 
-/// A state that cannot be read must not come into the log: it is tried beside the running one first.
 Async<state::LeftOut> Server::restore_archive(const base::Blob& archive) {
-  const auto facts = std::make_shared<ImageFacts>();
-  auto unpack = [facts, archive = until_stopped(archive)]() -> Result<raft::StoredSnapshot> {
-    Result<raft::StoredSnapshot> read = raft::open_archive(archive);
-    if (!read.ok()) return read;
-    try {
-      StateMachine trial([](Index, const state::Touched&, const state::Aftermath&) {});
-      if (const auto loaded = trial.restore(read->meta.index, read->state); !loaded.ok())
-        return loaded.status();
-      const state::Snapshot tried = trial.store().snapshot();
-      *facts = {features_in_use(tried), state::agentless_node(tried), tried.last_index()};
-    } catch (const std::bad_alloc&) {
-      return Status(Code::kResourceExhausted,
-                    "the leader has too little memory to load the snapshot in addition to its state; nothing "
-                    "was changed");
-    }
-    return read;
-  };
-  const auto replace = [this, facts](raft::StoredSnapshot good) -> Async<state::LeftOut> {
-    if (!leader_) return model::no_leader();
-    if (const model::ClusterServer* const old = server_below(facts->use.level))
-      return invalid_argument(missing_level_message(facts->use, old->address));
-    if (Status status = facts->use.vault_ca ? check_vault_support() : Status(); !status.ok()) return status;
-    // The cluster that saved the archive went on to later indexes, which are the fences of its locks.
-    const std::optional<std::string> own = log_->cluster_id();
-    Index from = good.meta.index;
-    if (own && (own->empty() || *own != good.meta.cluster_id || from > log_->last_index()))
-      from = raft::index_after_lost_history(from, env_.clock().wall());
-    auto image = [this, facts, saved = std::move(good.state)] {
-      return keep_external_checks_claim(saved, *facts, state::agentless_node(store().snapshot()));
-    };
-    return log_->replace_state(std::move(image), from);
-  };
   return base::and_then<state::LeftOut>(
-      env::computed_by<raft::StoredSnapshot>(*archivist_, std::move(unpack)),
-      [this, facts, replace](raft::StoredSnapshot good) {
+      env::computed_by<CheckedImage>(*archivist_,
+                                     [archive = until_stopped(archive)] { return check_image(archive); }),
+      [this](CheckedImage image) {
+        Async<Unit> levels = await_feature_levels(image.use);
         return base::and_then<state::LeftOut>(
-            await_feature_levels(facts->use),
-            [replace, good = std::move(good)](Unit) mutable { return replace(std::move(good)); });
+            std::move(levels),
+            [this, image = std::move(image)](Unit) mutable { return replace_state(std::move(image)); });
       });
+}
+
+Async<state::LeftOut> Server::replace_state(CheckedImage image) {
+  if (!leader_) return model::no_leader();
+  if (const model::ClusterServer* const old = server_below(image.use.level))
+    return invalid_argument(missing_level_message(image.use, old->address));
+  if (Status status = image.use.vault_ca ? check_vault_support() : Status(); !status.ok()) return status;
+  // The cluster that saved the archive went on to later indexes, which are the fences of its locks.
+  const std::optional<std::string> own = log_->cluster_id();
+  Index from = image.saved.meta.index;
+  if (own && (own->empty() || *own != image.saved.meta.cluster_id || from > log_->last_index()))
+    from = raft::index_after_lost_history(from, env_.clock().wall());
+  return log_->replace_state(
+      [this, image = std::move(image)] {
+        return keep_external_checks_claim(image, state::agentless_node(store().snapshot()));
+      },
+      from);
 }
 
 }  // namespace discovery::server

@@ -178,15 +178,30 @@ TEST_CASE("the feature level of a missing server outlasts restarts and restores"
   CHECK(fleet.wait_for(fleet.backend(0).apply(protection, {})).status().message().empty());
 }
 
-TEST_CASE("a restore into a new cluster waits for the servers' feature levels", "[node][autopilot]") {
+std::string archive_with_feature_level() {
   Fleet source(9, 1);
   const model::ProtectionCommand protection{.policy = {.service = "web", .threshold = 0.5}};
   REQUIRE(source.wait_for(source.backend(0).apply(protection, {})).ok());
-  const std::string archive = source.wait_for(source.agent(0).control().save_state({}, false))->archive;
+  return source.wait_for(source.agent(0).control().save_state({}, false))->archive;
+}
+
+TEST_CASE("a restore into a new cluster waits for the servers' feature levels", "[node][autopilot]") {
+  const std::string archive = archive_with_feature_level();
   Fleet fleet(GENERATE(1U, 2U, 3U));
   const std::size_t leader = fleet.await_leader();
   CHECK(
       fleet.wait_for(fleet.agent(leader).control().restore_state({archive}, {})).status().message().empty());
+}
+
+TEST_CASE("a restore that loses its leader while it waits blames no server's version", "[node][autopilot]") {
+  const std::string archive = archive_with_feature_level();
+  Fleet fleet(GENERATE(1U, 2U, 3U));
+  const std::size_t leader = fleet.await_leader();
+  const auto restored = Fleet::begin(fleet.agent(leader).control().restore_state({archive}, {}));
+  fleet.isolate(leader);
+  REQUIRE(fleet.world.run_until([&] { return restored->has_value(); }, 1min));
+  CHECK((*restored)->status().code() != Code::kInvalidArgument);
+  CHECK_FALSE((*restored)->ok());
 }
 
 TEST_CASE("an upgraded non-voter gets no vote while its snapshot may lack data", "[node][autopilot]") {
