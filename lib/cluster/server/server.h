@@ -143,6 +143,8 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   const model::ClusterState* cluster() { return autopilot_ ? &autopilot_->cluster() : nullptr; }
   /// See Autopilot::voting_status(); always ok for a server that is alone. Threads: the loop's.
   Status voting_status() const { return autopilot_ ? autopilot_->voting_status() : Status(); }
+  /// The same, but it also fails until this server can answer stale reads from its own state.
+  Status readiness() const;
   /// Something has happened to a member of the datacenter's pool. Threads: the loop's.
   void on_member(std::string_view name) {
     if (leader_) leader_->on_member(name);

@@ -33,6 +33,11 @@ query::Engine::Owner Server::engine_owner() {
   return owner;
 }
 
+Status Server::readiness() const {
+  if (Status status = voting_status(); !status.ok() || !autopilot_ || has_caught_up()) return status;
+  return {Code::kUnavailable, "this server has not caught up with the leader yet"};
+}
+
 Server::Contact Server::measure_contact() const {
   if (log_->last_contact() <= model::kMaxLag) return Contact::kCurrent;
   const Duration silence = env_.clock().monotonic() - options_.raft_log->node().core().last_contact();

@@ -94,7 +94,7 @@ class ServerRole final : public Role {
   std::string describe_missing_servers(const Pools& pools) const override {
     return model::no_leader().message() + "; servers alive: " + std::to_string(pools.members_alive("consul"));
   }
-  Status cluster_status() override { return server_->voting_status(); }
+  Status cluster_status() override { return server_->readiness(); }
 
  private:
   std::unique_ptr<ClusterMember> make_cluster() const {

@@ -112,6 +112,15 @@ TEST_CASE("A server that is paused at its start does not take queued entries for
   CHECK(fleet.stale_read(fleet.follower).status().code() == Code::kUnavailable);
 }
 
+TEST_CASE("A restarted server is ready only once it answers stale reads by itself", "[node][read-modes]") {
+  ModesFleet fleet(GENERATE(1U, 2U, 3U));
+  fleet.crash(fleet.follower);
+  fleet.restart(fleet.follower);
+  REQUIRE(fleet.world.run_until([&] { return fleet.agent(fleet.follower).readiness().ok(); }, 10s));
+  fleet.isolate(fleet.follower);
+  CHECK(fleet.stale_read(fleet.follower).ok());
+}
+
 TEST_CASE("A deposed leader accepts a token that its successor created", "[node][read-modes]") {
   const Call root{.token = "11111111-1111-1111-1111-111111111111"};
   ModesFleet fleet(1, [&](agent::Config& config) {
