@@ -82,7 +82,7 @@ void ClusterChecks::lead(bool leads) {
       env_, server_, index_, options_.policy, silences_,
       Coordinator::Options{options_.node_name, options_.datacenter, options_.transfer_leadership});
   if (prober_ && prober_->has_recent_plan())
-    coordinator_->inherit(prober_->plan().pending, prober_->plan_received_at());
+    coordinator_->inherit(prober_->plan(), prober_->plan_received_at());
   index_.rescan();
 }
 

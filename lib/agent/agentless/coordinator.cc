@@ -63,8 +63,9 @@ Coordinator::Coordinator(env::Env& env, server::Server& server, CheckIndex& inde
   tick_in(Duration::zero());
 }
 
-void Coordinator::inherit(const std::vector<PendingCheck>& pending, Duration received_at) {
-  for (const PendingCheck& check : pending) {
+void Coordinator::inherit(const CheckPlan& plan, Duration received_at) {
+  round_.inherit(plan.lost);
+  for (const PendingCheck& check : plan.pending) {
     index_.refresh(check.key);
     const auto entry = tracked_.find(check.key);
     if (entry == tracked_.end() || entry->second.defined != check.defined) continue;
@@ -259,16 +260,20 @@ Async<model::Outcome> Coordinator::append(AgentlessChange change, const Call& ca
 
 model::Outcome Coordinator::take_report(const model::CheckReport& report) {
   advance_term();  // first, so that a pause of this process is noticed
-  roster_.note_report(report.server, report.plan, now());
+  if (roster_.note_report(report.server, report.plan, now())) round_.note_restart();
   if (report.server != roster_.leader()) contact_.note_report();
   advance_term();
   if (roster_.is_current(report.plan)) {
     judges_since_ = std::min(judges_since_, now());
     for (const model::CheckObservation& observation : report.observations) judge(observation, report.server);
+    if (report.has_probed) roster_.note_probed(report.server);
   }
+  if (roster_.has_probed())
+    round_.advance(pending_, [this](const std::string& key) { return is_suspect(key); });
   if (!verdicts_.empty()) tick_in(Duration::zero());
   CheckPlan plan = roster_.take_plan(report.server);
   plan.pending = list_pending();
+  plan.lost = round_.lost();
   if (report.server != roster_.leader() || now() >= decides_alone_from_)
     silences_.note_kept(report.kept_journal);
   plan.silences = silences_.read(report.silences, contact_.connected_for());
@@ -280,7 +285,8 @@ Stall Coordinator::measure_stall() {
   advance_term();
   const bool has_results = index_.load().rate == 0 || judges_since_ <= now() - Roster::kLate;
   term_counts_ = term_counts_ || (has_results && silences_.outlasts_term());
-  return {contact_.unreachable_for(), writes_.stalled_for(now()), !term_counts_};
+  const bool is_overdue = index_.load().rate > 0 && round_.is_overdue();
+  return {contact_.unreachable_for(), writes_.stalled_for(now()), !term_counts_ || is_overdue};
 }
 
 std::vector<PendingCheck> Coordinator::list_pending() {
@@ -315,6 +321,15 @@ void Coordinator::judge(const model::CheckObservation& observation, const std::s
     verdicts_[key] = *std::move(verdict);
   }
   if (judge.is_pending(*record->value())) pending_.insert(key);
+  if (!is_suspect(key)) round_.note_decided(key);
+}
+
+/// Whether another restart could lose the progress toward this check's failure.
+bool Coordinator::is_suspect(const std::string& key) const {
+  const auto entry = tracked_.find(key);
+  if (entry == tracked_.end() || entry->second.record->status == model::kCritical) return false;
+  const Judge& judge = entry->second.judge;
+  return judge.awaits_probe() || (!round_.lost().has_counts && judge.awaits_threshold());
 }
 
 void Coordinator::set_may_reap(const std::string& key, bool may_reap) {
@@ -358,6 +373,12 @@ Status Coordinator::health() const {
   if (contact_.is_unreliable()) {
     return {Code::kUnavailable,
             "other servers do not reach the leader reliably, so checks fail late or never"};
+  }
+  if (const std::string* key = round_.suspect(); key != nullptr && round_.is_overdue() && is_suspect(*key)) {
+    const model::HealthCheck& check = *tracked_.at(*key).record;
+    return {Code::kUnavailable, "servers have restarted, so the statuses count as frozen until the check " +
+                                    base::go_quote(check.check_id) + " on node " + check.node.str() +
+                                    " passes or turns critical"};
   }
   if (silences_.outlasts_term() || now() - roster_.began() < kLongestSave) return {};
   return {Code::kUnavailable,

@@ -13,6 +13,7 @@
 #include "lib/agent/agentless/check_index.h"
 #include "lib/agent/agentless/contact.h"
 #include "lib/agent/agentless/judge.h"
+#include "lib/agent/agentless/probe_round.h"
 #include "lib/agent/agentless/quota.h"
 #include "lib/agent/agentless/removal_wait.h"
 #include "lib/agent/agentless/roster.h"
@@ -46,7 +47,7 @@ class Coordinator {
               const SilenceCopy& inherited, Options options);
 
   /// Continues from what the previous leader has sent.
-  void inherit(const std::vector<PendingCheck>& pending, Duration received_at);
+  void inherit(const CheckPlan& plan, Duration received_at);
   void on_check(const std::string& key, const Check* check);
   /// Why checks may fail late or never.
   Status health() const;
@@ -82,6 +83,7 @@ class Coordinator {
   Stall measure_stall();
   std::vector<PendingCheck> list_pending();
   void judge(const model::CheckObservation& observation, const std::string& reporter);
+  bool is_suspect(const std::string& key) const;
   /// Nothing if it has changed since on_check().
   std::optional<Check> find_tracked(const std::string& key) const;
   bool is_news(const std::string& key, const model::HealthCheck& record, const Verdict& verdict) const;
@@ -112,6 +114,7 @@ class Coordinator {
   const std::string datacenter_;
   const Transfer transfer_;
   Roster roster_;
+  ProbeRound round_;
   Contact contact_;
   Duration next_transfer_;
   Duration decides_alone_from_{};            ///< then one server's result fails a check

@@ -45,6 +45,10 @@ class Judge {
   std::optional<Verdict> take(const model::CheckObservation& result, const std::string& server,
                               const Context& context);
 
+  /// Whether a failure may be waiting for another probe.
+  bool awaits_probe() const noexcept { return awaits_result_ || !votes_.empty(); }
+  /// Whether confirmed failures are still short of their threshold.
+  bool awaits_threshold() const noexcept { return tally_.is_failing(); }
   /// Whether the next leader needs more than the record.
   bool is_pending(const model::HealthCheck& record) const;
   void save(PendingCheck& check, const model::HealthCheck& record, Duration now) const;

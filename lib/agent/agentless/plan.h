@@ -39,6 +39,17 @@ void describe(Archive& archive, R& check) {
   archive.field("Restricted", check.is_restricted);
 }
 
+/// What restarts have lost since the last complete ProbeRound.
+struct LostProbes {
+  std::uint64_t restarts = 0;
+  bool has_counts = false;  ///< every leader since then has inherited the threshold counts
+};
+template <class Archive, codec::Described<LostProbes> R>
+void describe(Archive& archive, R& lost) {
+  archive.field("Restarts", lost.restarts);
+  archive.field("HasCounts", lost.has_counts);
+}
+
 /// Encoded in Outcome::id.
 struct CheckPlan {
   std::uint64_t id = 0;  ///< 0: a new leader has no plan yet
@@ -47,6 +58,7 @@ struct CheckPlan {
   std::vector<std::string> confirm{};   ///< the keys of checks that the recipient must run once
   std::vector<PendingCheck> pending{};  ///< sorted by key; the next leader continues from these
   SilencePage silences{};
+  LostProbes lost{};
 };
 template <class Archive, codec::Described<CheckPlan> R>
 void describe(Archive& archive, R& plan) {
@@ -56,6 +68,7 @@ void describe(Archive& archive, R& plan) {
   archive.field("Confirm", plan.confirm);
   archive.field("Pending", plan.pending);
   archive.field("Silences", plan.silences);
+  archive.field("Lost", plan.lost);
 }
 
 }  // namespace discovery::agentless

@@ -43,6 +43,7 @@ void Prober::on_check(const std::string& key, const Check* check) {
   const auto known = assigned_.find(key);
   const bool runs = check != nullptr && check->spec.runs();
   const bool is_own = runs && server_for(*check->record, plan_.servers) == name_;
+  if (!is_own || check->record->status == model::kCritical) awaited_.erase(key);
   if (runs && known != assigned_.end() && known->second.matches(*check)) {
     Assigned& assigned = known->second;
     assigned.record = check->record;
@@ -52,6 +53,7 @@ void Prober::on_check(const std::string& key, const Check* check) {
         std::exchange(assigned.generation, generation_) != generation_ && !assigned.settled;
     const std::optional<health::Checker::State> scheduled = checker_.state(key);
     const bool in_flight = scheduled && !scheduled->next_run;
+    if (is_own && may_be_lost) await_result(key, *check);
     if (in_flight || (is_own && !may_be_lost)) return;
   }
   if (!is_own) {
@@ -63,6 +65,15 @@ void Prober::on_check(const std::string& key, const Check* check) {
   constexpr Duration kShortest = std::chrono::milliseconds(200), kPerCheck = std::chrono::microseconds(500);
   run(checker_, key, check->spec,
       check->defined > planned_at_ ? Duration::max() : std::max(kShortest, kPerCheck * index_.load().checks));
+  await_result(key, *check);
+}
+
+void Prober::await_result(const std::string& key, const Check& check) {
+  if (check.defined <= planned_at_ && check.record->status != model::kCritical && checker_.state(key)) {
+    awaited_.insert(key);
+  } else {
+    awaited_.erase(key);
+  }
 }
 
 void Prober::run(health::Checker& checker, const std::string& key, model::CheckSpec spec,
@@ -74,6 +85,7 @@ void Prober::run(health::Checker& checker, const std::string& key, model::CheckS
 
 void Prober::on_result(const health::Report& result) {
   Assigned& assigned = assigned_.at(result.check_id);
+  awaited_.erase(result.check_id);
   const Duration now = env_.clock().monotonic();
   const bool passes = result.seen.health == health::Health::kPassing;
   if (assigned.moved) {
@@ -164,6 +176,7 @@ void Prober::send_report() {
     added.age += added.waited;
     bytes += added.key.size() + added.output.size();
   }
+  report.has_probed = awaited_.empty() && unsent_.empty() && !index_.is_scanning();
   const auto change = std::make_shared<const model::AgentlessChange>(
       model::AgentlessChange{.verb = model::AgentlessChange::Verb::kReport, .report = std::move(report)});
   server_.apply(model::AgentlessCommand{change}, own_call())

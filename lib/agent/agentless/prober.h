@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 #include <unordered_map>
+#include <unordered_set>
 
 #include "lib/agent/agentless/check_index.h"
 #include "lib/agent/agentless/plan.h"
@@ -52,6 +53,7 @@ class Prober {
   };
   using Batch = std::map<std::string, Unsent>;
 
+  void await_result(const std::string& key, const Check& check);
   void run(health::Checker& checker, const std::string& key, model::CheckSpec spec, Duration first_within);
   void on_result(const health::Report& result);
   void on_confirmation(const health::Report& result);
@@ -75,6 +77,8 @@ class Prober {
   std::uint64_t generation_ = 0;
   Index planned_at_ = 0;  ///< the state's index when the plan arrived
   std::unordered_map<std::string, Assigned> assigned_;
+  /// Own checks that predate the plan, are not critical, and may have no result under it.
+  std::unordered_set<std::string> awaited_;
   std::map<std::string, Definition> confirming_;
   Batch unsent_;
   bool reporting_ = false, creating_node_ = false;

@@ -34,11 +34,11 @@ void Roster::advance(Duration now, std::size_t cluster_size) {
   }
 }
 
-void Roster::note_report(const std::string& server, std::uint64_t plan, Duration now) {
+bool Roster::note_report(const std::string& server, std::uint64_t plan, Duration now) {
   const auto [entry, added] = servers_.try_emplace(server);
   entry->second.seen = now;
   const bool restarted = std::exchange(entry->second.has_plan, plan != 0) && plan == 0;
-  if (!added && !restarted) return;
+  if (!added && !restarted) return false;
   if (plan_.id != 0) {
     entry->second.absent_until = now;
     // A new ID makes the servers repeat the confirmations that it has lost.
@@ -47,6 +47,14 @@ void Roster::note_report(const std::string& server, std::uint64_t plan, Duration
   const auto [heard, is_first] = heard_.try_emplace(server, Duration::min());
   if (!is_first && now < std::exchange(heard->second, now + kProbation))
     entry->second.probation_until = heard->second;
+  return plan == 0;
+}
+
+bool Roster::has_probed() const {
+  return plan_.id != 0 && std::ranges::all_of(plan_.servers, [this](const std::string& name) {
+           const auto server = servers_.find(name);
+           return server != servers_.end() && server->second.probed_plan == plan_.id;
+         });
 }
 
 void Roster::note_false_alarm(const std::string& name, Duration now) {

@@ -34,12 +34,16 @@ class Roster {
 
   /// `cluster_size` is that of the Raft configuration.
   void advance(Duration now, std::size_t cluster_size);
-  /// `plan` is the ID of the one that it follows.
-  void note_report(const std::string& server, std::uint64_t plan, Duration now);
+  /// `plan` is the ID of the one that it follows. Returns true if the server has just started.
+  bool note_report(const std::string& server, std::uint64_t plan, Duration now);
+  /// The server has probed its share of the current plan. REQUIRES: it has just reported.
+  void note_probed(const std::string& server) { servers_.at(server).probed_plan = plan_.id; }
   /// A second server has contradicted this one.
   void note_false_alarm(const std::string& name, Duration now);
 
   bool is_current(std::uint64_t plan) const noexcept { return plan != 0 && plan == plan_.id; }
+  /// Whether there is a plan, and every server has probed its share of it.
+  bool has_probed() const;
   /// The last time at which a server was late or missing.
   Duration degraded_at() const noexcept { return degraded_at_; }
   /// Whether a reporting server was left out at that time, so that its own network may have failed a probe.
@@ -59,6 +63,7 @@ class Roster {
   struct Reporter {
     Duration seen{};
     bool has_plan = false;
+    std::uint64_t probed_plan = 0;
     Duration absent_until = Duration::min();
     Duration probation_until{};
     std::set<std::string> confirm{};

@@ -19,6 +19,8 @@ class Tally {
   std::optional<health::Health> count(health::Health seen, Duration began);
   /// Whether the latest results are still short of their threshold.
   bool is_pending() const noexcept;
+  /// The same for failures only.
+  bool is_failing() const noexcept { return counts_.consecutive_failures() > 0 && is_pending(); }
 
   void save(PendingCheck& check, Duration now) const;
   /// Continues what was saved at that time.

@@ -84,6 +84,7 @@ struct CheckReport {
   std::vector<CheckObservation> observations{};
   JournalPosition silences{};
   std::uint64_t kept_journal = 0;  ///< see agentless::SilenceCopy
+  bool has_probed = false;         ///< its share of that plan; see agentless::ProbeRound
 };
 template <class Archive, codec::Described<CheckReport> R>
 void describe(Archive& archive, R& report) {
@@ -92,6 +93,7 @@ void describe(Archive& archive, R& report) {
   archive.field("Observations", report.observations);
   archive.field("Silences", report.silences);
   archive.field("KeptJournal", report.kept_journal);
+  archive.field("HasProbed", report.has_probed);
 }
 
 /// Orders the writes to an instance; see agentless::WriteOrder.

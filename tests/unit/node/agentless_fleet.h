@@ -110,6 +110,10 @@ struct AgentlessFleet : Fleet {
     REQUIRE(becomes(std::string(kMany, 'p'), limit));
   }
 
+  void restart_all() {
+    for (std::size_t at = 0; at < size(); ++at) crash(at);
+    for (std::size_t at = 0; at < size(); ++at) restart(at);
+  }
   void restart_with_setting(std::size_t at, bool enabled) {
     crash(at);
     config_of(at).agentless.enabled = enabled;

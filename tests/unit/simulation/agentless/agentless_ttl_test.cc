@@ -20,11 +20,6 @@ void add_silent_checks(AgentlessFleet& fleet) {
   }
 }
 
-void restart_all(AgentlessFleet& fleet) {
-  for (std::size_t at = 0; at < fleet.size(); ++at) fleet.crash(at);
-  for (std::size_t at = 0; at < fleet.size(); ++at) fleet.restart(at);
-}
-
 TEST_CASE("repeated elections neither keep a dead instance passing nor fail a live one",
           "[node][agentless]") {
   const std::string fault = GENERATE("transfer", "leader crashes", "all crash", "only server crashes");
@@ -41,7 +36,7 @@ TEST_CASE("repeated elections neither keep a dead instance passing nor fail a li
       fleet.crash(leader);
       fleet.restart(leader);
     } else {
-      restart_all(fleet);
+      fleet.restart_all();
     }
     fleet.await_leader();
     fleet.world.run_for(2s);
@@ -83,7 +78,7 @@ TEST_CASE("a server that crashes whenever its statuses are current still fails a
   REQUIRE(fleet.enrol("dead", kShortTtl) == "200 ");
   for (int crashes = 0; fleet.health() != "c"; ++crashes) {
     REQUIRE(crashes < 30);  // two TTLs, in steps of 0.15 s
-    restart_all(fleet);
+    fleet.restart_all();
     for (const Duration end = fleet.world.now() + 5s; fleet.checks(0).meta.last_contact > 3s;) {
       REQUIRE(fleet.world.now() < end);
       fleet.world.run_for(10ms);
@@ -96,7 +91,7 @@ TEST_CASE("a term does not count while the ages of heartbeats cannot be saved", 
   const auto is_current = [&] { return fleet.checks(0).meta.last_contact < 3s; };
   REQUIRE(fleet.enrol("a", kSlowTtl) == "200 ");
   fleet.machine(0).sim_files().set_faults({.fail_write = 1, .only = "heartbeat-ages"});
-  restart_all(fleet);
+  fleet.restart_all();
   CHECK_FALSE(fleet.eventually(is_current, 10s));
   fleet.free_disks();
   CHECK(fleet.eventually(is_current, 2s));
@@ -140,7 +135,7 @@ TEST_CASE("an acknowledged heartbeat lasts its TTL, even if the next leader neve
     REQUIRE((registers ? fleet.enrol("a", kSlowTtl) : fleet.write(0, "agent/check/pass/service:a")) ==
             "200 ");
     const Duration expires = fleet.world.now() + 19s;
-    restart_all(fleet);
+    fleet.restart_all();
     REQUIRE_FALSE(fleet.becomes("c", expires - fleet.world.now()));
   }
 }
@@ -150,7 +145,7 @@ TEST_CASE("outdated ages of heartbeats shorten no TTL", "[node][agentless]") {
   const std::string path = "/data/heartbeat-ages";
   REQUIRE(fleet.enrol("a", kSlowTtl) == "200 ");
   for (int terms = GENERATE(2, 4); terms > 0; --terms) {
-    restart_all(fleet);
+    fleet.restart_all();
     fleet.world.run_for(9s);
   }
   const Result<std::string> outdated = fleet.machine(0).files().read(path, 1024);
@@ -158,7 +153,7 @@ TEST_CASE("outdated ages of heartbeats shorten no TTL", "[node][agentless]") {
   REQUIRE(fleet.write(0, "agent/check/pass/service:a") == "200 ");
   CHECK_THAT(fleet.read(0, "health/checks/web"), !mentions("overdue"));
   REQUIRE(fleet.machine(0).files().replace(path, *outdated).ok());
-  restart_all(fleet);
+  fleet.restart_all();
   CHECK_FALSE(fleet.becomes("c", 19s));
   CHECK(fleet.becomes("c", 15s));
   CHECK_THAT(fleet.read(0, "health/checks/web"), mentions(R"("Output":"TTL expired")"));
@@ -167,14 +162,14 @@ TEST_CASE("outdated ages of heartbeats shorten no TTL", "[node][agentless]") {
 TEST_CASE("a restore that brings back an overdue mark restarts the TTL", "[node][agentless]") {
   AgentlessFleet fleet({}, 1);
   REQUIRE(fleet.enrol("a", kSlowTtl) == "200 ");
-  for (int term = 0; term < 4; ++term, fleet.world.run_for(9s)) restart_all(fleet);
+  for (int term = 0; term < 4; ++term, fleet.world.run_for(9s)) fleet.restart_all();
   REQUIRE_THAT(fleet.read(0, "health/checks/web"), mentions("Heartbeat overdue"));
   const std::string archive = fleet.wait_for(fleet.agent(0).control().save_state({}, false))->archive;
   REQUIRE(fleet.write(0, "agent/check/pass/service:a") == "200 ");
   REQUIRE(fleet.wait_for(fleet.agent(0).control().restore_state({archive}, {})).ok());
   CHECK_FALSE(fleet.becomes("c", 19s));
   // Each of these starts loads the restored snapshot.
-  for (int term = 0; term < 5; ++term, fleet.world.run_for(9s)) restart_all(fleet);
+  for (int term = 0; term < 5; ++term, fleet.world.run_for(9s)) fleet.restart_all();
   CHECK(fleet.health() == "c");
 }
 
@@ -206,13 +201,13 @@ TEST_CASE("the ages of heartbeats are saved only while one is outstanding", "[no
   const auto is_saved = [&] { return fleet.machine(0).files().read(path, 1024).ok(); };
   REQUIRE(fleet.enrol("a", kSlowTtl) == "200 ");
   CHECK_FALSE(fleet.eventually(is_saved, 5s));
-  restart_all(fleet);
+  fleet.restart_all();
   CHECK(fleet.eventually(is_saved, 5s));
   SECTION("until it comes") { REQUIRE(fleet.write(0, "agent/check/pass/service:a") == "200 "); }
   SECTION("until the instance leaves") { REQUIRE(fleet.write(0, "agent/service/deregister/a") == "200 "); }
   SECTION("and a damaged file only restarts the TTL") {
     REQUIRE(fleet.machine(0).files().replace(path, GENERATE("", "\x84\xa4", "text")).ok());
-    restart_all(fleet);
+    fleet.restart_all();
     CHECK_FALSE(fleet.becomes("c", 19s));
     CHECK(fleet.becomes("c", 15s));
   }
