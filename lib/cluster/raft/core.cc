@@ -17,6 +17,8 @@ constexpr Duration kFullPause = std::chrono::milliseconds(100);
 /// Answers that wait for the disk. Who asks more than this gets none.
 constexpr std::size_t kMaxWaiting = 65536;
 constexpr Duration kShortestSilence = std::chrono::milliseconds(500);
+/// A request that follows its echo within this time and a heartbeat counts as just sent.
+constexpr Duration kLongestRoundTrip = std::chrono::milliseconds(500);
 constexpr Duration kTimeForSurvivors = std::chrono::seconds(15);
 constexpr std::size_t kNoLimit = std::size_t{1} << 62;
 
@@ -29,6 +31,7 @@ bool has_majority(const Configuration& members, const std::vector<std::string>& 
 Core::Core(CoreOptions options, HardState hard, SnapshotMark snapshot, Log log, std::uint64_t seed, Time now,
            std::optional<StagedLog> staged)
     : options_(std::move(options)),
+      stamp_base_(seed / 4 + kNoStamp + 1),
       draw_(seed),
       now_(now),
       hard_(std::move(hard)),
@@ -244,7 +247,8 @@ Time Core::next_wake() const noexcept {
 }
 
 void Core::handle(Message& message, AppendRequest& request) {
-  AppendReply reply{AppendReply::Outcome::kRefused, log_.last().index, staged_ || applied_ < restored_};
+  AppendReply reply{AppendReply::Outcome::kRefused, log_.last().index, staged_ || applied_ < restored_,
+                    stamp()};
   if (!is_sound(message, request)) return answer(message, reply);
   follow(message.term, message.from);
   hear_leader(message, request.heartbeat());
@@ -396,7 +400,15 @@ void Core::note_freshness(const AppendRequest& request) {
   const Index announced = std::max(request.commit, request.current);
   leader_commit_ = std::max(leader_commit_, announced);
   if (announced == 0 && (leader_commit_ == 0 || disk_full() || disk_hangs())) return;
-  if (backlog_left_ == Duration::zero()) freshness_.observe(now_, leader_commit_);
+  if (backlog_left_ > Duration::zero()) return;
+  // The echo bounds how long the request has waited. Without one, only the gaps in hear_leader() suggest it.
+  Time sent = now_;
+  if (request.echo != 0) {
+    if (request.echo < stamp_base_ || request.echo > stamp()) return;
+    const Time stamped(static_cast<Time::rep>(request.echo - stamp_base_));
+    sent = std::min(now_, stamped + heartbeat_interval() + kLongestRoundTrip);
+  }
+  freshness_.observe(sent, leader_commit_);
 }
 
 bool Core::disk_hangs() const noexcept {

@@ -363,6 +363,7 @@ class Core {
   void follow(std::uint64_t term, const std::string& leader);
   void hear_leader(const Message& message, bool heartbeat);
   void note_freshness(const AppendRequest& request);
+  std::uint64_t stamp() const noexcept { return stamp_base_ + static_cast<std::uint64_t>(now_.count()); }
   bool disk_hangs() const noexcept;
   Duration patience() const noexcept;
   Duration up_to(Duration limit);
@@ -428,6 +429,7 @@ class Core {
   void begin_write();
 
   const CoreOptions options_;
+  const std::uint64_t stamp_base_;  ///< random, so that stamps from before a restart mean nothing
   base::Draw draw_;
   Time now_;
   HardState hard_;

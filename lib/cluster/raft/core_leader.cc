@@ -104,7 +104,7 @@ void Core::send_heartbeat(const Progress& to) {
         to.id(),
         hard_.term,
         {.sent = now_, .round = round_},
-        AppendRequest{.current = std::max(commit_, term_start_)}},
+        AppendRequest{.current = std::max(commit_, term_start_), .echo = to.stamp}},
        0);
 }
 
@@ -187,7 +187,7 @@ void Core::send_entries(Progress& to, std::vector<Entry> entries) {
         to.id(),
         hard_.term,
         {before, last, now_, round_},
-        AppendRequest{{log_.term(before).value_or(0), before}, commit_, std::move(entries)}},
+        AppendRequest{{log_.term(before).value_or(0), before}, commit_, std::move(entries), 0, to.stamp}},
        0);
 }
 
@@ -214,7 +214,7 @@ void Core::tell_commit(Progress& to) {
         to.id(),
         hard_.term,
         {match.index, match.index, now_, round_},
-        AppendRequest{match, commit_, {}}},
+        AppendRequest{match, commit_, {}, 0, to.stamp}},
        0);
 }
 
@@ -228,6 +228,7 @@ void Core::handle(Message& message, AppendReply& reply) {
   if (message.term > hard_.term) return follow(message.term, {});
   if (from == nullptr || message.term < hard_.term) return;
   if (reply.outcome == AppendReply::Outcome::kRefused) return from->lost();
+  if (reply.stamp != 0 && message.ticket.sent >= from->answered) from->stamp = reply.stamp;
   from->answered = std::max(from->answered, message.ticket.sent);
   from->round = std::max(from->round, message.ticket.round);
   if (message.ticket.sent >= from->restoring_since) from->restoring = reply.restoring;

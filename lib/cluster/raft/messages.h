@@ -36,6 +36,9 @@ struct Ticket {
   std::uint64_t round = 0;  ///< of reads, see Core::read()
 };
 
+/// The echo of a leader that has had no reply yet.
+inline constexpr std::uint64_t kNoStamp = 1;
+
 /// Entries for a follower, or a heartbeat, which has nothing in it. The receiver knows from it who leads.
 struct AppendRequest {
   Position previous{};  ///< what `entries` follow
@@ -43,6 +46,8 @@ struct AppendRequest {
   std::vector<Entry> entries{};
   /// In a heartbeat: a state that includes this entry is current. 0 from Consul and releases before 0.4.
   Index current = 0;
+  /// The recipient's latest AppendReply::stamp, or kNoStamp. 0 from Consul and releases before 0.4.
+  std::uint64_t echo = 0;
 
   bool heartbeat() const noexcept { return previous.index == 0 && entries.empty(); }
 };
@@ -54,8 +59,9 @@ struct AppendReply {
     kLost       ///< there is no answer
   };
   Outcome outcome = Outcome::kAccepted;
-  Index last = 0;          ///< behind it there is nothing in this log that the leader's has too
-  bool restoring = false;  ///< the sender has a snapshot that its state machine has not finished loading
+  Index last = 0;           ///< behind it there is nothing in this log that the leader's has too
+  bool restoring = false;   ///< the sender has a snapshot that its state machine has not finished loading
+  std::uint64_t stamp = 0;  ///< the sender's time; a request that repeats it was sent later
 };
 
 struct VoteRequest {

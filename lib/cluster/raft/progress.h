@@ -73,16 +73,17 @@ class Progress {
     paused = true;
   }
 
-  bool paused = false;        ///< it does not answer: nothing is sent until the next heartbeat
-  bool loading = false;       ///< the entries that it needs are being read from the disk
-  Index commit = 0;           ///< up to where it knows what is committed
-  Time commit_expires{};      ///< when `commit` is reset, so that it is sent again
-  Index read_index = 0;       ///< its reads wait to learn that this entry is committed
-  Time answered{};            ///< when the latest request was sent that it has answered
-  std::uint64_t round = 0;    ///< the latest round of reads that it has confirmed
-  bool unidentified = false;  ///< its latest reply had no cluster ID
-  bool restoring = false;     ///< see AppendReply
-  Time restoring_since{};     ///< replies to earlier requests say nothing about that
+  bool paused = false;             ///< it does not answer: nothing is sent until the next heartbeat
+  bool loading = false;            ///< the entries that it needs are being read from the disk
+  Index commit = 0;                ///< up to where it knows what is committed
+  Time commit_expires{};           ///< when `commit` is reset, so that it is sent again
+  Index read_index = 0;            ///< its reads wait to learn that this entry is committed
+  Time answered{};                 ///< when the latest request was sent that it has answered
+  std::uint64_t round = 0;         ///< the latest round of reads that it has confirmed
+  std::uint64_t stamp = kNoStamp;  ///< of that answer
+  bool unidentified = false;       ///< its latest reply had no cluster ID
+  bool restoring = false;          ///< see AppendReply
+  Time restoring_since{};          ///< replies to earlier requests say nothing about that
 
  private:
   struct InFlight {

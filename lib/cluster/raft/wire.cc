@@ -89,7 +89,7 @@ struct RequestWriter {
   void operator()(const AppendRequest& request) const {
     // Growing would copy a large entry a second time, on the loop.
     constexpr std::size_t kFieldBytes = 128;
-    std::size_t size = 2 * (kFieldBytes + address.size()) + message.from.size();
+    std::size_t size = 3 * kFieldBytes + 2 * address.size() + message.from.size();
     for (const Entry& entry : request.entries)
       size += kFieldBytes + entry.data.size() + entry.extensions.size();
     out.reserve(size);
@@ -107,6 +107,7 @@ struct RequestWriter {
         .number("ProtocolVersion", kProtocol)
         .number("Term", message.term);
     add_extension(out, "CurrentIndex", request.current);
+    add_extension(out, "Echo", request.echo);
   }
   void operator()(const VoteRequest& request) const {
     begin(request.pre_vote ? Rpc::kRequestPreVote : Rpc::kRequestVote);
@@ -187,6 +188,7 @@ struct AnswerWriter {
         .truth("Success", reply.outcome == AppendReply::Outcome::kAccepted)
         .number("Term", message.term);
     add_extension(out, "Restoring", reply.restoring ? 1 : 0);
+    add_extension(out, "Stamp", reply.stamp);
   }
   void operator()(const VoteReply& reply) const {
     MapWriter map(out, reply.pre_vote ? 5 : 6);
@@ -229,7 +231,7 @@ struct RequestFields {
   std::uint64_t configuration_index = 0, read = 0, offset = 0, total = 0, edition = 0;
   std::optional<std::uint64_t> checksum;
   std::uint64_t kind = 0, session = 0, sequence = 0, floor = 0;
-  std::uint64_t current = 0, cluster = 0, proposed_cluster = 0;
+  std::uint64_t current = 0, echo = 0, cluster = 0, proposed_cluster = 0;
   bool transfer = false, resent = false;
   base::Text command;
   std::vector<Entry> entries;
@@ -264,6 +266,7 @@ void describe(Archive& archive, RequestFields& request) {
   archive.field("Checksum", request.checksum);
   archive.field("Edition", request.edition);
   archive.field("CurrentIndex", request.current);
+  archive.field("Echo", request.echo);
   archive.field("Cluster", request.cluster);
   archive.field("ProposedCluster", request.proposed_cluster);
 }
@@ -272,7 +275,7 @@ void describe(Archive& archive, RequestFields& request) {
 struct AnswerFields {
   std::uint64_t term = 0, last = 0, index = 0;
   bool success = false, mismatch = false, granted = false, recorded = false;
-  std::uint64_t outcome = 0, cluster = 0, restoring = 0;
+  std::uint64_t outcome = 0, cluster = 0, restoring = 0, stamp = 0;
   std::optional<std::uint64_t> received;
   std::string_view text, id;
 };
@@ -288,6 +291,7 @@ void describe(Archive& archive, AnswerFields& answer) {
   archive.ignore("ProtocolVersion");
   archive.field("Received", answer.received);
   archive.field("Restoring", answer.restoring);
+  archive.field("Stamp", answer.stamp);
   archive.field("Recorded", answer.recorded);
   archive.field("Success", answer.success);
   archive.field("Term", answer.term);
@@ -305,8 +309,11 @@ Result<ReceivedRequest> to_request(Rpc kind, RequestFields& fields) {
   const Position last{fields.last_term, fields.last};
   switch (kind) {
     case Rpc::kAppendEntries:
-      message.body = AppendRequest{
-          {fields.previous_term, fields.previous}, fields.commit, std::move(fields.entries), fields.current};
+      message.body = AppendRequest{{fields.previous_term, fields.previous},
+                                   fields.commit,
+                                   std::move(fields.entries),
+                                   fields.current,
+                                   fields.echo};
       return received;
     case Rpc::kRequestVote:
     case Rpc::kRequestPreVote:
@@ -352,6 +359,7 @@ void fill_in(AppendReply& reply, const AnswerFields& fields) {
                                     : Outcome::kRefused;
   reply.last = fields.last;
   reply.restoring = fields.restoring != 0;
+  reply.stamp = fields.stamp;
 }
 void fill_in(SnapshotReply& reply, const AnswerFields& fields) {
   reply.received = fields.received;

@@ -112,6 +112,17 @@ TEST_CASE("A server that is paused at its start does not take queued entries for
   CHECK(fleet.stale_read(fleet.follower).status().code() == Code::kUnavailable);
 }
 
+TEST_CASE("A follower whose messages arrive late reports their age", "[node][read-modes]") {
+  ModesFleet fleet(GENERATE(1U, 2U), [](agent::Config& config) { config.raft_multiplier = 10; });
+  fleet.world.run_for(5s);
+  CHECK(fleet.stale_read(fleet.follower)->meta.last_contact < 200ms);
+  // The delay grows too slowly to cause a gap between messages.
+  for (Duration delay = 20ms; delay <= 600ms; delay += 20ms, fleet.world.run_for(200ms))
+    fleet.world.set_link({.min_delay = delay, .max_delay = delay});
+  fleet.world.run_for(3s);
+  CHECK(fleet.stale_read(fleet.follower)->meta.last_contact > 400ms);
+}
+
 TEST_CASE("A restarted server is ready only once it answers stale reads by itself", "[node][read-modes]") {
   ModesFleet fleet(GENERATE(1U, 2U, 3U));
   fleet.crash(fleet.follower);

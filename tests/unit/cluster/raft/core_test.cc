@@ -97,6 +97,28 @@ TEST_CASE_METHOD(ScriptedCore, "A follower that pauses again in its backlog does
   CHECK(core->current_at() == now);
 }
 
+TEST_CASE_METHOD(ScriptedCore, "No rhythm of pauses makes a request look newer than its echo allows",
+                 "[raft][core]") {
+  const Duration heartbeat = core->options().election_timeout / 10;
+  const auto hear = [&](std::uint64_t echo) {
+    now += heartbeat;
+    const std::vector<Message> sent =
+        receive("b", 2, AppendRequest{.previous = {1, 1}, .commit = 1, .echo = echo});
+    core->applied(1);
+    return std::get<AppendReply>(sent.at(0).body).stamp;
+  };
+  std::uint64_t stamp = kNoStamp;
+  for (int i = 0; i < 5; ++i) stamp = hear(stamp);
+  const Time paused_at = now;
+  REQUIRE(core->current_at() == paused_at);
+  now += std::chrono::seconds(20);
+  const std::uint64_t queued = GENERATE(true, false) ? stamp : kNoStamp;
+  for (int i = 0; i < 50; ++i) stamp = hear(queued);
+  CHECK(core->current_at() < paused_at + std::chrono::seconds(1));
+  hear(stamp);
+  CHECK(core->current_at() == now);
+}
+
 TEST_CASE_METHOD(ScriptedCore, "Slow followers do not excuse a leader's stalled disk", "[raft][core]") {
   become_leader();
   const Index first = core->last().index;
