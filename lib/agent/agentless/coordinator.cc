@@ -274,6 +274,7 @@ model::Outcome Coordinator::take_report(const model::CheckReport& report) {
   CheckPlan plan = roster_.take_plan(report.server);
   plan.pending = list_pending();
   plan.lost = round_.lost();
+  if (plan.pending.size() < pending_.size()) plan.lost.has_counts = false;  // the list is incomplete
   if (report.server != roster_.leader() || now() >= decides_alone_from_)
     silences_.note_kept(report.kept_journal);
   plan.silences = silences_.read(report.silences, contact_.connected_for());
@@ -285,8 +286,7 @@ Stall Coordinator::measure_stall() {
   advance_term();
   const bool has_results = index_.load().rate == 0 || judges_since_ <= now() - Roster::kLate;
   term_counts_ = term_counts_ || (has_results && silences_.outlasts_term());
-  const bool is_overdue = index_.load().rate > 0 && round_.is_overdue();
-  return {contact_.unreachable_for(), writes_.stalled_for(now()), !term_counts_ || is_overdue};
+  return {contact_.unreachable_for(), writes_.stalled_for(now()), !term_counts_ || awaits_round()};
 }
 
 std::vector<PendingCheck> Coordinator::list_pending() {
@@ -374,11 +374,13 @@ Status Coordinator::health() const {
     return {Code::kUnavailable,
             "other servers do not reach the leader reliably, so checks fail late or never"};
   }
-  if (const std::string* key = round_.suspect(); key != nullptr && round_.is_overdue() && is_suspect(*key)) {
+  if (awaits_round()) {
+    const std::string cause = "probes were interrupted, so the statuses count as frozen until ";
+    const std::string* const key = round_.suspect();
+    if (key == nullptr || !is_suspect(*key)) return {Code::kUnavailable, cause + "each check has a result"};
     const model::HealthCheck& check = *tracked_.at(*key).record;
-    return {Code::kUnavailable, "servers have restarted, so the statuses count as frozen until the check " +
-                                    base::go_quote(check.check_id) + " on node " + check.node.str() +
-                                    " passes or turns critical"};
+    return {Code::kUnavailable, cause + "the check " + base::go_quote(check.check_id) + " on node " +
+                                    check.node.str() + " passes or turns critical"};
   }
   if (silences_.outlasts_term() || now() - roster_.began() < kLongestSave) return {};
   return {Code::kUnavailable,

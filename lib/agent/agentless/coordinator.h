@@ -81,6 +81,7 @@ class Coordinator {
                                UniqueFunction<void(bool committed)> ended);
   model::Outcome take_report(const model::CheckReport& report);
   Stall measure_stall();
+  bool awaits_round() const { return index_.load().rate > 0 && round_.is_overdue(); }
   std::vector<PendingCheck> list_pending();
   void judge(const model::CheckObservation& observation, const std::string& reporter);
   bool is_suspect(const std::string& key) const;

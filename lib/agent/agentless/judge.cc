@@ -46,6 +46,8 @@ std::optional<Verdict> Judge::take(const model::CheckObservation& result, const 
       const bool abstains = result.status == kRefusedStatus && server != context.roster.leader();
       const bool is_restricted = result.status == kRefusedStatus || result.is_partial;
       add_vote({server, {result.status, result.output, is_restricted}, began, abstains});
+    } else if (votes_.empty() && !result.confirms && context.record.status != model::kCritical) {
+      return probe_again(result.key, context);  // or repeated faults could void every failure
     }
     return count_votes(result.key, context);
   }

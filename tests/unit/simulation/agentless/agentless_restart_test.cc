@@ -10,6 +10,7 @@ namespace {
 
 const std::string kLongTimeout = R"("HTTP": "http://10.1.0.1/", "Interval": "5s", "Timeout": "40s")";
 const std::string kHighThreshold = kHttpProbe + R"(, "FailuresBeforeCritical": 8)";
+const std::string kNeverDecided = kHttpProbe + R"(, "FailuresBeforeCritical": 100)";
 
 bool is_aged(AgentlessFleet& fleet, std::size_t at) { return model::is_outdated(fleet.checks(at).meta); }
 
@@ -54,11 +55,62 @@ TEST_CASE("repeated restarts fail a dead instance or report the age of its statu
   CHECK_FALSE(is_aged(fleet, 0));
 }
 
+TEST_CASE("restarts and losses of contact in turn do not keep a hung instance passing", "[node][agentless]") {
+  AgentlessFleet fleet;
+  REQUIRE(fleet.enrol("a", kLongTimeout) == "200 ");
+  REQUIRE(fleet.becomes("p", 8s));
+  const std::string owner = fleet.read(0, "agent/checking-server?node=_agentless&check=service:a");
+  std::size_t at = 0;
+  while (owner.find('"' + fleet.config_of(at).node_name + '"') == std::string::npos) ++at;
+  const std::size_t other = (at + GENERATE(1U, 2U)) % 3;
+  fleet.target.hangs = true;
+  for (int round = 0; round < 10 && fleet.health() != "c"; ++round) {
+    fleet.world.pause(fleet.machine(at), 2500ms);
+    fleet.world.run_for(4s);
+    restart_one(fleet, other);
+    fleet.world.run_for(31s);
+  }
+  CHECK(fleet.health() == "c");
+}
+
+TEST_CASE("an election ages the statuses only if it loses threshold counts", "[node][agentless]") {
+  const int failing = GENERATE(500, 520);
+  CAPTURE(failing);
+  AgentlessFleet fleet;
+  for (int i = 0; i < failing; ++i) REQUIRE(fleet.enrol("web-" + std::to_string(i), kNeverDecided) == "200 ");
+  REQUIRE(fleet.becomes(std::string(static_cast<std::size_t>(failing), 'p'), 8s));
+  fleet.target.status = 500;
+  fleet.world.run_for(8s);
+  REQUIRE_THAT(*fleet.wait_for(fleet.send(0, "POST", "operator/raft/transfer-leader")), StartsWith("200"));
+  fleet.world.run_for(8s);
+  CHECK(is_aged(fleet, 0) == (failing > 512));
+}
+
+TEST_CASE("checks that fail in turn do not keep the statuses frozen", "[node][agentless]") {
+  AgentlessFleet fleet({}, 1);
+  CheckTarget second(fleet.world, "second", "10.1.0.2");
+  REQUIRE(fleet.enrol("a", kNeverDecided) == "200 ");
+  REQUIRE(
+      fleet.enrol("b", R"("HTTP": "http://10.1.0.2/", "Interval": "5s", "FailuresBeforeCritical": 100)") ==
+      "200 ");
+  REQUIRE(fleet.becomes("pp", 8s));
+  fleet.target.status = second.status = 500;
+  fleet.restart_all();
+  for (int* status : {&second.status, &fleet.target.status}) {
+    fleet.world.run_for(8s);
+    CHECK(is_aged(fleet, 0));
+    *status = 200;
+    fleet.world.run_for(6s);
+    *status = 500;
+  }
+  CHECK_FALSE(is_aged(fleet, 0));
+}
+
 TEST_CASE("a rolling restart does not age the statuses", "[node][agentless]") {
   const std::string trouble = GENERATE("none", "below threshold", "one server has no route");
   CAPTURE(trouble);
   AgentlessFleet fleet;
-  fleet.enrol_many(kHttpProbe + R"(, "FailuresBeforeCritical": 100)");
+  fleet.enrol_many(kNeverDecided);
   if (trouble == "below threshold") fleet.target.status = 500;
   if (trouble == "one server has no route")
     fleet.world.block(fleet.machine(fleet.leader), fleet.target.machine);
@@ -77,13 +129,21 @@ TEST_CASE("one restart does not age the statuses while a probe hangs", "[node][a
   CHECK(fleet.health() == std::string(AgentlessFleet::kMany, 'c'));
 }
 
-TEST_CASE("after a restart of all servers, the leader names the check that keeps statuses frozen",
+TEST_CASE("a leader without threshold counts names the check that keeps the statuses frozen",
           "[node][agentless]") {
   AgentlessFleet fleet({}, GENERATE(1, 3));
-  REQUIRE(fleet.enrol("a", kHttpProbe + R"(, "FailuresBeforeCritical": 100)") == "200 ");
+  REQUIRE(fleet.enrol("a", kNeverDecided) == "200 ");
   REQUIRE(fleet.becomes("p", 8s));
   fleet.target.status = 500;
-  fleet.restart_all();
+  if (GENERATE(false, true)) {
+    model::AgentControl& control = fleet.agent(fleet.leader).control();
+    REQUIRE(
+        fleet.wait_for(control.restore_state({fleet.wait_for(control.save_state({}, false))->archive}, {}))
+            .ok());
+    fleet.world.run_for(4s);
+  } else {
+    fleet.restart_all();
+  }
   const std::size_t leader = fleet.await_leader();
   const auto finding = [&] { return env::TaskRegister::status(fleet.machine(leader), "agentless"); };
   CHECK_FALSE(fleet.eventually([&] { return !is_aged(fleet, leader); }, 30s));
