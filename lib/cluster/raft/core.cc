@@ -400,15 +400,13 @@ void Core::note_freshness(const AppendRequest& request) {
   const Index announced = std::max(request.commit, request.current);
   leader_commit_ = std::max(leader_commit_, announced);
   if (announced == 0 && (leader_commit_ == 0 || disk_full() || disk_hangs())) return;
-  if (backlog_left_ > Duration::zero()) return;
   // The echo bounds how long the request has waited. Without one, only the gaps in hear_leader() suggest it.
-  Time sent = now_;
-  if (request.echo != 0) {
-    if (request.echo < stamp_base_ || request.echo > stamp()) return;
+  if (request.echo == 0) {
+    if (backlog_left_ == Duration::zero()) freshness_.observe(now_, leader_commit_);
+  } else if (request.echo >= stamp_base_ && request.echo <= stamp()) {
     const Time stamped(static_cast<Time::rep>(request.echo - stamp_base_));
-    sent = std::min(now_, stamped + heartbeat_interval() + kLongestRoundTrip);
+    freshness_.observe(std::min(now_, stamped + heartbeat_interval() + kLongestRoundTrip), leader_commit_);
   }
-  freshness_.observe(sent, leader_commit_);
 }
 
 bool Core::disk_hangs() const noexcept {

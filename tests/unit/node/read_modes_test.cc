@@ -123,6 +123,15 @@ TEST_CASE("A follower whose messages arrive late reports their age", "[node][rea
   CHECK(fleet.stale_read(fleet.follower)->meta.last_contact > 400ms);
 }
 
+TEST_CASE("A throttled follower that keeps up reports a current state", "[node][read-modes]") {
+  ModesFleet fleet(1, [](agent::Config& config) { config.raft_multiplier = 5; });
+  for (int round = 0; round < 10; ++round) {
+    fleet.world.pause(fleet.machine(fleet.follower), 600ms);
+    fleet.world.run_for(750ms);
+    CHECK(fleet.stale_read(fleet.follower)->meta.last_contact < 1s);
+  }
+}
+
 TEST_CASE("A restarted server is ready only once it answers stale reads by itself", "[node][read-modes]") {
   ModesFleet fleet(GENERATE(1U, 2U, 3U));
   fleet.crash(fleet.follower);

@@ -112,9 +112,10 @@ TEST_CASE_METHOD(ScriptedCore, "No rhythm of pauses makes a request look newer t
   const Time paused_at = now;
   REQUIRE(core->current_at() == paused_at);
   now += std::chrono::seconds(20);
-  const std::uint64_t queued = GENERATE(true, false) ? stamp : kNoStamp;
+  const std::uint64_t before_restart = stamp + (std::uint64_t{1} << 60);
+  const std::uint64_t queued = GENERATE_COPY(stamp, kNoStamp, before_restart);
   for (int i = 0; i < 50; ++i) stamp = hear(queued);
-  CHECK(core->current_at() < paused_at + std::chrono::seconds(1));
+  CHECK(core->current_at() <= paused_at + std::chrono::milliseconds(600));
   hear(stamp);
   CHECK(core->current_at() == now);
 }

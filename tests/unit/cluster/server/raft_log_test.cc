@@ -240,7 +240,6 @@ TEST_CASE("requests come to the leader from any server", "[server][raft]") {
   CHECK(group.get(follower, "a") == "1");
   CHECK(group.get(follower, "a", Consistency::kConsistent) == "1");
   CHECK(group.world.run_until([&] { return group.get(follower, "a", Consistency::kStale) == "1"; }, 1s));
-  group.world.run_for(300ms);  // the first messages of a leader may have waited in a socket
   model::Read stale;
   stale.consistency = Consistency::kStale;
   const auto here = group.wait_for(group.server(follower).query(model::GetKey{"a"}, stale));
