@@ -260,7 +260,7 @@ Async<model::Outcome> Coordinator::append(AgentlessChange change, const Call& ca
 
 model::Outcome Coordinator::take_report(const model::CheckReport& report) {
   advance_term();  // first, so that a pause of this process is noticed
-  if (roster_.note_report(report.server, report.plan, now())) round_.note_restart();
+  roster_.note_report(report.server, report.plan, now());
   if (report.server != roster_.leader()) contact_.note_report();
   advance_term();
   if (roster_.is_current(report.plan)) {
@@ -268,6 +268,7 @@ model::Outcome Coordinator::take_report(const model::CheckReport& report) {
     for (const model::CheckObservation& observation : report.observations) judge(observation, report.server);
     if (report.has_probed) roster_.note_probed(report.server);
   }
+  round_.note_interruptions(roster_.take_interruptions());
   if (roster_.has_probed())
     round_.advance(pending_, [this](const std::string& key) { return is_suspect(key); });
   if (!verdicts_.empty()) tick_in(Duration::zero());
@@ -324,7 +325,7 @@ void Coordinator::judge(const model::CheckObservation& observation, const std::s
   if (!is_suspect(key)) round_.note_decided(key);
 }
 
-/// Whether another restart could lose the progress toward this check's failure.
+/// Whether another interruption could lose the progress toward this check's failure.
 bool Coordinator::is_suspect(const std::string& key) const {
   const auto entry = tracked_.find(key);
   if (entry == tracked_.end() || entry->second.record->status == model::kCritical) return false;

@@ -42,12 +42,15 @@ std::optional<Verdict> Judge::take(const model::CheckObservation& result, const 
   if (!improves && health != Health::kPassing) {
     // An outdated warning would win the vote as the better result.
     if (health == Health::kWarning && !is_current) return probe_again(result.key, context);
+    if (is_interrupted(result, server, context)) {
+      repeats_probe_ = true;
+      context.roster.note_lost_probe(server);
+      return probe_again(result.key, context);
+    }
     if (result.waited <= kMaxWait && may_vote(result, server, context)) {
       const bool abstains = result.status == kRefusedStatus && server != context.roster.leader();
       const bool is_restricted = result.status == kRefusedStatus || result.is_partial;
       add_vote({server, {result.status, result.output, is_restricted}, began, abstains});
-    } else if (votes_.empty() && !result.confirms && context.record.status != model::kCritical) {
-      return probe_again(result.key, context);  // or repeated faults could void every failure
     }
     return count_votes(result.key, context);
   }
@@ -78,6 +81,13 @@ bool Judge::is_overruled(Health health, Duration began) const {
 
 bool Judge::is_overruled(const Vote& vote) const {
   return is_overruled(health_of(vote.verdict.status), vote.began);
+}
+
+/// Whether the server's own absence may have caused a failure that would open a vote.
+bool Judge::is_interrupted(const model::CheckObservation& result, const std::string& server,
+                           const Context& context) const {
+  return result.status == model::kCritical && context.record.status != model::kCritical && votes_.empty() &&
+         (!result.confirms || repeats_probe_) && context.roster.was_absent(server, context.now - result.age);
 }
 
 bool Judge::may_vote(const model::CheckObservation& result, const std::string& server,
@@ -162,7 +172,7 @@ std::optional<Verdict> Judge::accept(Verdict verdict, Duration first_began, Dura
   const Health health = health_of(verdict.status);
   Duration& accepted_at = accepted_at_.at(static_cast<std::size_t>(health));
   accepted_at = std::max(accepted_at, last_began);
-  awaits_result_ = false;
+  awaits_result_ = repeats_probe_ = false;
   std::erase_if(votes_, [&](const Vote& vote) { return vote.began <= last_began; });
   reopen_vote();
   // Not before this term, or the rerun after an election would count too.

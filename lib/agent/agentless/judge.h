@@ -66,6 +66,8 @@ class Judge {
 
   bool is_overruled(health::Health health, Duration began) const;
   bool is_overruled(const Vote& vote) const;
+  bool is_interrupted(const model::CheckObservation& result, const std::string& server,
+                      const Context& context) const;
   bool may_vote(const model::CheckObservation& result, const std::string& server,
                 const Context& context) const;
   void add_vote(Vote vote);
@@ -84,6 +86,7 @@ class Judge {
   Duration suspected_at_{};                       ///< the start of the probe that opened the vote
   std::map<std::string, Duration> requested_at_;  ///< by server, until it answers
   bool awaits_result_ = false;
+  bool repeats_probe_ = false;  ///< the awaited result replaces an interrupted one
 };
 
 }  // namespace discovery::agentless

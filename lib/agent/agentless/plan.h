@@ -39,14 +39,14 @@ void describe(Archive& archive, R& check) {
   archive.field("Restricted", check.is_restricted);
 }
 
-/// What restarts have lost since the last complete ProbeRound.
+/// What has been lost since the last complete ProbeRound.
 struct LostProbes {
-  std::uint64_t restarts = 0;
+  std::uint64_t interruptions = 0;
   bool has_counts = false;  ///< every leader since then has inherited the threshold counts
 };
 template <class Archive, codec::Described<LostProbes> R>
 void describe(Archive& archive, R& lost) {
-  archive.field("Restarts", lost.restarts);
+  archive.field("Interruptions", lost.interruptions);
   archive.field("HasCounts", lost.has_counts);
 }
 

@@ -10,15 +10,17 @@
 
 namespace discovery::agentless {
 
-/// Tracks whether restarts may be keeping a check from failing. A restart loses the server's probes in
-/// flight, so it starts a round. The round ends when every server has probed its share and the failures found
-/// by then are decided. One restart only delays a failure; repeated ones can prevent it. Pure.
+/// Tracks whether interruptions may be keeping a check from failing. A restart, a pause or a partition loses
+/// the server's probes in flight, so it starts a round. The round ends when every server has probed its share
+/// and the failures found by then are decided. One interruption only delays a failure; repeated ones can
+/// prevent it. Pure.
 class ProbeRound {
  public:
   /// Continues the previous leader's round.
   void inherit(const LostProbes& lost) { lost_ = lost; }
-  void note_restart() {
-    lost_.restarts = std::min(lost_.restarts + 1, kRepeated);
+  void note_interruptions(std::uint64_t count) {
+    if (count == 0) return;
+    lost_.interruptions = std::min(lost_.interruptions + count, kRepeated);
     suspects_.reset();
   }
   /// The check has passed or failed since it was suspected.
@@ -28,17 +30,17 @@ class ProbeRound {
   /// Called while all servers have probed their shares. `pending` includes every key that `is_suspect`.
   template <class Predicate>
   void advance(const std::set<std::string>& pending, const Predicate& is_suspect) {
-    if (lost_.restarts == 0 && lost_.has_counts) return;
+    if (lost_.interruptions == 0 && lost_.has_counts) return;
     if (!suspects_) suspects_ = pending;
     suspects_->erase(suspects_->begin(), std::ranges::find_if(*suspects_, is_suspect));
     if (!suspects_->empty()) return;
-    lost_ = {.restarts = 0, .has_counts = true};
+    lost_ = {.interruptions = 0, .has_counts = true};
     suspects_.reset();
   }
 
   const LostProbes& lost() const noexcept { return lost_; }
   /// Whether the statuses count as frozen until the round ends.
-  bool is_overdue() const noexcept { return lost_.restarts >= kRepeated || !lost_.has_counts; }
+  bool is_overdue() const noexcept { return lost_.interruptions >= kRepeated || !lost_.has_counts; }
   /// The key of a check that the round waits for, or null.
   const std::string* suspect() const noexcept {
     return suspects_ && !suspects_->empty() ? &*suspects_->begin() : nullptr;

@@ -34,11 +34,12 @@ void Roster::advance(Duration now, std::size_t cluster_size) {
   }
 }
 
-bool Roster::note_report(const std::string& server, std::uint64_t plan, Duration now) {
+void Roster::note_report(const std::string& server, std::uint64_t plan, Duration now) {
   const auto [entry, added] = servers_.try_emplace(server);
   entry->second.seen = now;
   const bool restarted = std::exchange(entry->second.has_plan, plan != 0) && plan == 0;
-  if (!added && !restarted) return false;
+  if (!added && !restarted) return;
+  if (plan == 0) ++interruptions_;
   if (plan_.id != 0) {
     entry->second.absent_until = now;
     // A new ID makes the servers repeat the confirmations that it has lost.
@@ -47,7 +48,10 @@ bool Roster::note_report(const std::string& server, std::uint64_t plan, Duration
   const auto [heard, is_first] = heard_.try_emplace(server, Duration::min());
   if (!is_first && now < std::exchange(heard->second, now + kProbation))
     entry->second.probation_until = heard->second;
-  return plan == 0;
+}
+
+void Roster::note_lost_probe(const std::string& server) {
+  if (!std::exchange(servers_.at(server).has_lost_probe, true)) ++interruptions_;
 }
 
 bool Roster::has_probed() const {

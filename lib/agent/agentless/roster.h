@@ -6,6 +6,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include <discovery/types.h>
@@ -34,10 +35,14 @@ class Roster {
 
   /// `cluster_size` is that of the Raft configuration.
   void advance(Duration now, std::size_t cluster_size);
-  /// `plan` is the ID of the one that it follows. Returns true if the server has just started.
-  bool note_report(const std::string& server, std::uint64_t plan, Duration now);
+  /// `plan` is the ID of the one that it follows.
+  void note_report(const std::string& server, std::uint64_t plan, Duration now);
   /// The server has probed its share of the current plan. REQUIRES: it has just reported.
   void note_probed(const std::string& server) { servers_.at(server).probed_plan = plan_.id; }
+  /// The server's latest absence has voided a probe. REQUIRES: it has just reported.
+  void note_lost_probe(const std::string& server);
+  /// The number of restarts, and of absences that have voided probes, since the last call.
+  std::uint64_t take_interruptions() noexcept { return std::exchange(interruptions_, 0); }
   /// A second server has contradicted this one.
   void note_false_alarm(const std::string& name, Duration now);
 
@@ -65,6 +70,7 @@ class Roster {
     bool has_plan = false;
     std::uint64_t probed_plan = 0;
     Duration absent_until = Duration::min();
+    bool has_lost_probe = false;  ///< through that absence
     Duration probation_until{};
     std::set<std::string> confirm{};
     std::size_t false_alarms = 0;
@@ -73,6 +79,7 @@ class Roster {
 
   const Duration began_;
   std::uint64_t next_id_;
+  std::uint64_t interruptions_ = 0;
   std::map<std::string, Reporter> servers_;
   std::map<std::string, Duration> heard_;  ///< at any time; until when a return starts a probation
   CheckPlan plan_;

@@ -10,7 +10,7 @@ namespace discovery::agentless {
 struct Stall {
   Duration unreachable_for{};   ///< by heartbeats and results
   Duration uncommitted_for{};   ///< a status has waited, and none was committed
-  bool is_provisional = false;  ///< a check may never fail while such short terms, or restarts, repeat
+  bool is_provisional = false;  ///< a check may never fail while such short terms, or faults, repeat
 };
 template <class Archive, codec::Described<Stall> R>
 void describe(Archive& archive, R& stall) {

@@ -1,4 +1,4 @@
-// Probes of agentless instances while servers restart faster than a check can fail.
+// Probes of agentless instances while servers restart or pause faster than a check can fail.
 
 #include <catch2/catch.hpp>
 
@@ -55,7 +55,8 @@ TEST_CASE("repeated restarts fail a dead instance or report the age of its statu
   CHECK_FALSE(is_aged(fleet, 0));
 }
 
-TEST_CASE("restarts and losses of contact in turn do not keep a hung instance passing", "[node][agentless]") {
+TEST_CASE("restarts and losses of contact in turn fail a hung instance or report its age",
+          "[node][agentless]") {
   AgentlessFleet fleet;
   REQUIRE(fleet.enrol("a", kLongTimeout) == "200 ");
   REQUIRE(fleet.becomes("p", 8s));
@@ -70,7 +71,38 @@ TEST_CASE("restarts and losses of contact in turn do not keep a hung instance pa
     restart_one(fleet, other);
     fleet.world.run_for(31s);
   }
-  CHECK(fleet.health() == "c");
+  CHECK_FALSE(fleet.eventually([&] { return fleet.health() != "c" && !is_aged(fleet, other); }, 5s));
+  CHECK(fleet.becomes("c", 3min));
+}
+
+TEST_CASE("an only server that keeps pausing reports the age of a hung instance", "[node][agentless]") {
+  AgentlessFleet fleet({}, 1);
+  REQUIRE(fleet.enrol("a", kLongTimeout) == "200 ");
+  REQUIRE(fleet.becomes("p", 8s));
+  fleet.target.hangs = true;
+  for (int round = 0; round < 8; ++round) {
+    fleet.world.pause(fleet.machine(0), 2500ms);
+    fleet.world.run_for(4s);
+    const bool misleads = fleet.eventually([&] { return fleet.health() != "c" && !is_aged(fleet, 0); }, 26s);
+    if (misleads) fleet.world.run_for(26s);
+    if (round >= 4) CHECK_FALSE(misleads);
+  }
+  CHECK(fleet.becomes("c", 2min));
+  CHECK(fleet.eventually([&] { return !is_aged(fleet, 0); }, 2s));
+}
+
+TEST_CASE("pauses in quick succession fail no healthy instance", "[node][agentless]") {
+  AgentlessFleet fleet({}, 1);
+  fleet.world.set_link({.min_delay = 50ms, .max_delay = 150ms});
+  fleet.enrol_many();
+  for (Duration gap = 100ms; gap < 1s; gap += 40ms) {
+    for (int pauses = 0; pauses < 3; ++pauses) {
+      fleet.world.pause(fleet.machine(0), 2s);
+      fleet.world.run_for(2s + gap);
+    }
+    CHECK_FALSE(fleet.eventually([&] { return fleet.health().find('c') != std::string::npos; }, 7s));
+  }
+  CHECK_FALSE(is_aged(fleet, 0));
 }
 
 TEST_CASE("an election ages the statuses only if it loses threshold counts", "[node][agentless]") {
