@@ -52,6 +52,8 @@ def start_cluster(variables=lambda _: {}, flags=()):
     """Returns the processes by address, and the addresses with the leader's first."""
     processes = {address: start(address, "-server", "-bootstrap-expect=3", *flags, **variables(address)) for address in SERVERS}
     leader = healthy_leader()
+    for address in SERVERS:  # until then, a follower forwards stale reads
+        wait_for(f"{address} is ready", lambda at=address: call(at, "status/ready"))
     return processes, sorted(SERVERS, key=lambda address: address != leader)
 
 
@@ -183,13 +185,7 @@ def start_on_faulty_disks(*flags):
 def revoked_token():
     processes, (leader, full, _) = start_on_faulty_disks(DEFAULT_DENY)
     token = write(leader, "acl/token", {"Policies": [{"Name": "global-management"}]})
-
-    def follower_has_token():
-        """Until it has caught up, it forwards stale reads to the leader, whose last contact is 0."""
-        reply = attempt(full, "GET", "/v1/acl/tokens?stale", None, {"X-Consul-Token": ROOT_TOKEN})
-        return reply.status == 200 and int(reply.headers["X-Consul-LastContact"]) > 0 and len(reply.value) == 3
-
-    wait_for("the token at the follower", follower_has_token)
+    wait_for("the token at the follower", lambda: len(call(full, "acl/tokens?stale") or []) == 3)
     (Run.folder / f"{full}.disk").write_text("full")
     for _ in range(30):  # more than the leader sends ahead
         write(leader, "kv/filler", "f" * 400_000)
