@@ -2,6 +2,7 @@
 
 #include "lib/cluster/raft/core.h"
 
+#include <array>
 #include <chrono>
 #include <cstdint>
 #include <string>
@@ -113,7 +114,7 @@ TEST_CASE_METHOD(ScriptedCore, "No rhythm of pauses makes a request look newer t
   REQUIRE(core->current_at() == paused_at);
   now += std::chrono::seconds(20);
   const std::uint64_t before_restart = stamp + (std::uint64_t{1} << 60);
-  const std::uint64_t queued = GENERATE_COPY(stamp, kNoStamp, before_restart);
+  const std::uint64_t queued = std::array{stamp, kNoStamp, before_restart}.at(GENERATE(0U, 1U, 2U));
   for (int i = 0; i < 50; ++i) stamp = hear(queued);
   CHECK(core->current_at() <= paused_at + std::chrono::milliseconds(600));
   hear(stamp);
