@@ -51,7 +51,11 @@ void Roster::note_report(const std::string& server, std::uint64_t plan, Duration
 }
 
 void Roster::note_lost_probe(const std::string& server) {
-  if (!std::exchange(servers_.at(server).has_lost_probe, true)) ++interruptions_;
+  // Absences that end together have one cause, such as a pause of the leader.
+  const Duration ended = servers_.at(server).absent_until;
+  if (ended < counted_until_) return;
+  counted_until_ = ended + kGone;
+  ++interruptions_;
 }
 
 bool Roster::has_probed() const {

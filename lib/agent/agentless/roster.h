@@ -70,7 +70,6 @@ class Roster {
     bool has_plan = false;
     std::uint64_t probed_plan = 0;
     Duration absent_until = Duration::min();
-    bool has_lost_probe = false;  ///< through that absence
     Duration probation_until{};
     std::set<std::string> confirm{};
     std::size_t false_alarms = 0;
@@ -80,6 +79,7 @@ class Roster {
   const Duration began_;
   std::uint64_t next_id_;
   std::uint64_t interruptions_ = 0;
+  Duration counted_until_{};  ///< absences that end earlier are not counted again
   std::map<std::string, Reporter> servers_;
   std::map<std::string, Duration> heard_;  ///< at any time; until when a return starts a probation
   CheckPlan plan_;

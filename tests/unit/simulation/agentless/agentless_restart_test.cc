@@ -161,6 +161,17 @@ TEST_CASE("one restart does not age the statuses while a probe hangs", "[node][a
   CHECK(fleet.health() == std::string(AgentlessFleet::kMany, 'c'));
 }
 
+TEST_CASE("one pause of the leader does not freeze the statuses while probes hang", "[node][agentless]") {
+  AgentlessFleet fleet([](agent::Config& config) { config.raft_multiplier = 10; });
+  fleet.enrol_many(kLongTimeout);
+  fleet.target.hangs = true;
+  fleet.world.run_for(6s);
+  fleet.world.pause(fleet.machine(fleet.leader), 2s);
+  fleet.world.run_for(10s);
+  CHECK_FALSE(fleet.eventually([&] { return is_aged(fleet, fleet.leader); }, 3min));
+  CHECK(fleet.health() == std::string(AgentlessFleet::kMany, 'c'));
+}
+
 TEST_CASE("a leader without threshold counts names the check that keeps the statuses frozen",
           "[node][agentless]") {
   AgentlessFleet fleet({}, GENERATE(1, 3));
