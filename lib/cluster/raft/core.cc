@@ -371,7 +371,7 @@ void Core::step_back() {
 
 void Core::hear_leader(const Message& message, bool heartbeat) {
   if (message.cluster.committed) adopt_cluster(message.cluster.id);
-  // After a pause or a partition, also one since the start, the first messages have waited in a socket.
+  // For leaders that send no echo: after a pause or a partition, the first messages have waited in a socket.
   // A gap may be a further pause, in which nothing was read, so it counts for at most one heartbeat.
   if (const Duration gap = now_ - contact_; gap > std::max(kShortestSilence, 3 * pace_)) {
     backlog_left_ = 2 * heartbeat_interval();

@@ -182,6 +182,7 @@ std::string archive_with_feature_level() {
   Fleet source(9, 1);
   const model::ProtectionCommand protection{.policy = {.service = "web", .threshold = 0.5}};
   REQUIRE(source.wait_for(source.backend(0).apply(protection, {})).ok());
+  REQUIRE(source.put(0, "restored", "yes").ok());
   return source.wait_for(source.agent(0).control().save_state({}, false))->archive;
 }
 
@@ -199,9 +200,17 @@ TEST_CASE("a restore that loses its leader while it waits blames no server's ver
   const std::size_t leader = fleet.await_leader();
   const auto restored = Fleet::begin(fleet.agent(leader).control().restore_state({archive}, {}));
   fleet.isolate(leader);
+  const bool reaches_successor = GENERATE(false, true);
+  if (reaches_successor) {
+    const auto successor_leads = [&] { return fleet.leader_of((leader + 1) % 3).value_or(leader) != leader; };
+    REQUIRE(fleet.world.run_until(successor_leads, 1min));
+    fleet.isolate(leader, false);
+  }
   REQUIRE(fleet.world.run_until([&] { return restored->has_value(); }, 1min));
   CHECK((*restored)->status().code() != Code::kInvalidArgument);
-  CHECK_FALSE((*restored)->ok());
+  CHECK((*restored)->ok() == reaches_successor);
+  fleet.world.run_for(3s);
+  CHECK((fleet.tables((leader + 1) % 3).find("restored=yes") != std::string::npos) == reaches_successor);
 }
 
 TEST_CASE("an upgraded non-voter gets no vote while its snapshot may lack data", "[node][autopilot]") {

@@ -121,6 +121,25 @@ TEST_CASE_METHOD(ScriptedCore, "No rhythm of pauses makes a request look newer t
   CHECK(core->current_at() == now);
 }
 
+TEST_CASE_METHOD(ScriptedCore, "A leader echoes the reply to its latest request", "[raft][core]") {
+  const auto next_echo = [&] {
+    while (true) {
+      now = core->next_wake();
+      core->wake(now);
+      for (const Message& message : flush())
+        if (message.to == "b") return std::get<AppendRequest>(message.body).echo;
+    }
+  };
+  become_leader();
+  CHECK(next_echo() == kNoStamp);
+  // The follower has restarted in between, so its later stamp is the smaller one.
+  receive("b", core->term(), AppendReply{.stamp = 20}, {.sent = now});
+  receive("b", core->term(), AppendReply{.stamp = 90}, {.sent = now - std::chrono::milliseconds(1)});
+  CHECK(next_echo() == 20);
+  receive("b", core->term(), AppendReply{.stamp = 10}, {.sent = now});
+  CHECK(next_echo() == 10);
+}
+
 TEST_CASE_METHOD(ScriptedCore, "Slow followers do not excuse a leader's stalled disk", "[raft][core]") {
   become_leader();
   const Index first = core->last().index;

@@ -172,6 +172,32 @@ TEST_CASE("one pause of the leader does not freeze the statuses while probes han
   CHECK(fleet.health() == std::string(AgentlessFleet::kMany, 'c'));
 }
 
+TEST_CASE("two restarts freeze the statuses until a probe in flight at a third server ends",
+          "[node][agentless]") {
+  AgentlessFleet fleet;
+  std::string name;
+  const auto runs_at_leader = [&] {
+    const std::string owner = fleet.read(0, "agent/checking-server?node=_agentless&check=service:" + name);
+    return owner.find('"' + fleet.config_of(fleet.leader).node_name + '"') != std::string::npos;
+  };
+  do {
+    if (!name.empty()) REQUIRE(fleet.write(0, "agent/service/deregister/" + name) == "200 ");
+    name += 'a';
+    REQUIRE(fleet.enrol(name, kLongTimeout) == "200 ");
+    REQUIRE(fleet.becomes("p", 8s));
+  } while (!runs_at_leader());
+  fleet.target.hangs = true;
+  fleet.world.run_for(6s);
+  for (int restarts = 0; restarts < 2; ++restarts, fleet.world.run_for(4s))
+    restart_one(fleet, fleet.follower);
+  REQUIRE(runs_at_leader());
+  CHECK(is_aged(fleet, fleet.leader));
+  CHECK_THAT(env::TaskRegister::status(fleet.machine(fleet.leader), "agentless").message(),
+             mentions("until each check has a result"));
+  CHECK(fleet.becomes("c", 2min));
+  CHECK(fleet.eventually([&] { return !is_aged(fleet, fleet.leader); }, 2s));
+}
+
 TEST_CASE("a leader without threshold counts names the check that keeps the statuses frozen",
           "[node][agentless]") {
   AgentlessFleet fleet({}, GENERATE(1, 3));
