@@ -10,6 +10,7 @@
 #include <vector>
 
 #include <discovery/c.h>
+#include <discovery/instance.h>
 #include <discovery/kv_store.h>
 #include <discovery/watch.h>
 
