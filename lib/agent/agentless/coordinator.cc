@@ -268,7 +268,7 @@ model::Outcome Coordinator::take_report(const model::CheckReport& report) {
     for (const model::CheckObservation& observation : report.observations) judge(observation, report.server);
     if (report.has_probed) roster_.note_probed(report.server);
   }
-  round_.note_interruptions(roster_.take_interruptions());
+  round_.note_interruptions(roster_.take_restarts());
   if (roster_.has_probed())
     round_.advance(pending_, [this](const std::string& key) { return is_suspect(key); });
   if (!verdicts_.empty()) tick_in(Duration::zero());
@@ -314,7 +314,8 @@ void Coordinator::judge(const model::CheckObservation& observation, const std::s
   if (record == nullptr || entry == tracked_.end() || entry->second.defined != observation.defined) return;
   Judge& judge = entry->second.judge;
   const bool decides_alone = now() >= decides_alone_from_;
-  if (auto verdict = judge.take(observation, reporter, {*record->value(), roster_, now(), decides_alone})) {
+  const Judge::Context context{*record->value(), roster_, round_, now(), decides_alone};
+  if (auto verdict = judge.take(observation, reporter, context)) {
     const bool fails = verdict->status == model::kCritical;
     set_may_reap(key, fails && !verdict->is_restricted);
     restricted_.erase(key);

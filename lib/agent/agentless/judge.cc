@@ -44,7 +44,7 @@ std::optional<Verdict> Judge::take(const model::CheckObservation& result, const 
     if (health == Health::kWarning && !is_current) return probe_again(result.key, context);
     if (is_interrupted(result, server, context)) {
       repeats_probe_ = true;
-      context.roster.note_lost_probe(server);
+      context.round.note_lost_probe(context.roster.absent_until(server));
       return probe_again(result.key, context);
     }
     if (result.waited <= kMaxWait && may_vote(result, server, context)) {
@@ -87,7 +87,8 @@ bool Judge::is_overruled(const Vote& vote) const {
 bool Judge::is_interrupted(const model::CheckObservation& result, const std::string& server,
                            const Context& context) const {
   return result.status == model::kCritical && context.record.status != model::kCritical && votes_.empty() &&
-         (!result.confirms || repeats_probe_) && context.roster.was_absent(server, context.now - result.age);
+         (!result.confirms || repeats_probe_) &&
+         context.now - result.age < context.roster.absent_until(server);
 }
 
 bool Judge::may_vote(const model::CheckObservation& result, const std::string& server,
@@ -100,7 +101,7 @@ bool Judge::may_vote(const model::CheckObservation& result, const std::string& s
   if (is_overruled(health_of(result.status), began) && (result.confirms || !votes_.empty())) return false;
   // A requested probe may take longer than a term, or than its server stays in contact.
   if (result.confirms) return (awaits_result_ || !votes_.empty()) && began >= known_since_;
-  if (result.status == model::kCritical && context.roster.was_absent(server, began)) return false;
+  if (result.status == model::kCritical && began < context.roster.absent_until(server)) return false;
   // Failures from the outage before this term must not confirm each other.
   return votes_.empty() || began >= context.roster.began();
 }

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "lib/agent/agentless/probe_round.h"
 #include "lib/agent/agentless/roster.h"
 #include "lib/agent/agentless/tally.h"
 
@@ -32,7 +33,8 @@ class Judge {
 
   struct Context {
     const model::HealthCheck& record;
-    Roster& roster;  ///< receives requests for probes, and false alarms
+    Roster& roster;     ///< receives requests for probes, and false alarms
+    ProbeRound& round;  ///< receives lost probes
     Duration now;
     bool decides_alone;  ///< there is no second server
   };

@@ -1,12 +1,14 @@
 #pragma once
 
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
 #include <optional>
 #include <set>
 #include <string>
 
 #include "lib/agent/agentless/plan.h"
+#include "lib/agent/agentless/roster.h"
 
 namespace discovery::agentless {
 
@@ -23,6 +25,14 @@ class ProbeRound {
     lost_.interruptions = std::min(lost_.interruptions + count, kRepeated);
     suspects_.reset();
   }
+  /// A server's absence, which ended at that time, has invalidated a probe. Absences that end together have
+  /// one cause, such as a pause of the leader, and count once per round.
+  void note_lost_probe(Duration absent_until) {
+    const bool is_counted = absence_ && std::chrono::abs(absent_until - *absence_) < Roster::kGone;
+    if (!is_counted) note_interruptions(1);
+    absence_ = absent_until;
+    suspects_.reset();
+  }
   /// The check has passed or failed since it was suspected.
   void note_decided(const std::string& key) {
     if (suspects_) suspects_->erase(key);
@@ -35,6 +45,7 @@ class ProbeRound {
     suspects_->erase(suspects_->begin(), std::ranges::find_if(*suspects_, is_suspect));
     if (!suspects_->empty()) return;
     lost_ = {.interruptions = 0, .has_counts = true};
+    absence_.reset();
     suspects_.reset();
   }
 
@@ -50,6 +61,7 @@ class ProbeRound {
   static constexpr std::uint64_t kRepeated = 2;
 
   LostProbes lost_;
+  std::optional<Duration> absence_;  ///< the end of the last one that lost a probe in this round
   std::optional<std::set<std::string>> suspects_;  ///< empty until all servers have probed their shares
 };
 

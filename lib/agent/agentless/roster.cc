@@ -39,7 +39,7 @@ void Roster::note_report(const std::string& server, std::uint64_t plan, Duration
   entry->second.seen = now;
   const bool restarted = std::exchange(entry->second.has_plan, plan != 0) && plan == 0;
   if (!added && !restarted) return;
-  if (plan == 0) ++interruptions_;
+  if (plan == 0) ++restarts_;
   if (plan_.id != 0) {
     entry->second.absent_until = now;
     // A new ID makes the servers repeat the confirmations that it has lost.
@@ -48,14 +48,6 @@ void Roster::note_report(const std::string& server, std::uint64_t plan, Duration
   const auto [heard, is_first] = heard_.try_emplace(server, Duration::min());
   if (!is_first && now < std::exchange(heard->second, now + kProbation))
     entry->second.probation_until = heard->second;
-}
-
-void Roster::note_lost_probe(const std::string& server) {
-  // Absences that end together have one cause, such as a pause of the leader.
-  const Duration ended = servers_.at(server).absent_until;
-  if (ended < counted_until_) return;
-  counted_until_ = ended + kGone;
-  ++interruptions_;
 }
 
 bool Roster::has_probed() const {

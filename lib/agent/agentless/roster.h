@@ -39,10 +39,8 @@ class Roster {
   void note_report(const std::string& server, std::uint64_t plan, Duration now);
   /// The server has probed its share of the current plan. REQUIRES: it has just reported.
   void note_probed(const std::string& server) { servers_.at(server).probed_plan = plan_.id; }
-  /// The server's latest absence has voided a probe. REQUIRES: it has just reported.
-  void note_lost_probe(const std::string& server);
-  /// The number of restarts, and of absences that have voided probes, since the last call.
-  std::uint64_t take_interruptions() noexcept { return std::exchange(interruptions_, 0); }
+  /// The number of restarts since the last call.
+  std::uint64_t take_restarts() noexcept { return std::exchange(restarts_, 0); }
   /// A second server has contradicted this one.
   void note_false_alarm(const std::string& name, Duration now);
 
@@ -51,10 +49,8 @@ class Roster {
   bool has_probed() const;
   /// The last time at which a server was late or missing.
   Duration degraded_at() const noexcept { return degraded_at_; }
-  /// Whether a reporting server was left out at that time, so that its own network may have failed a probe.
-  bool was_absent(const std::string& server, Duration at) const {
-    return at < servers_.at(server).absent_until;
-  }
+  /// When a reporting server was last left out. Its own network may have failed a probe that began earlier.
+  Duration absent_until(const std::string& server) const { return servers_.at(server).absent_until; }
   Duration began() const noexcept { return began_; }
   std::size_t reporters() const noexcept { return servers_.size(); }
   /// Asks a server that has not `answered` to run the check, and returns its name. Empty if there is none.
@@ -78,8 +74,7 @@ class Roster {
 
   const Duration began_;
   std::uint64_t next_id_;
-  std::uint64_t interruptions_ = 0;
-  Duration counted_until_{};  ///< absences that end earlier are not counted again
+  std::uint64_t restarts_ = 0;
   std::map<std::string, Reporter> servers_;
   std::map<std::string, Duration> heard_;  ///< at any time; until when a return starts a probation
   CheckPlan plan_;

@@ -49,7 +49,7 @@ struct Leaders {
   }
   /// Returns the status.
   std::string take(const std::string& server, const model::CheckObservation& result) {
-    const std::optional<Verdict> verdict = judge.take(result, server, {record, *roster, now, false});
+    const std::optional<Verdict> verdict = judge.take(result, server, {record, *roster, round, now, false});
     if (verdict && record.status != verdict->status) {
       record.status = verdict->status;
       ++record.index.modify;
@@ -73,6 +73,7 @@ struct Leaders {
   model::CheckSpec spec;
   model::HealthCheck record;
   std::optional<Roster> roster;
+  ProbeRound round;
   Judge judge;
   std::string sent;
 };
@@ -85,7 +86,7 @@ TEST_CASE("a partial failure stays partial through an election", "[agentless]") 
   check.elect();
   check.take("b", {.status = "critical", .confirms = true, .is_partial = true});
   const auto verdict = check.judge.take({.status = "critical", .confirms = true}, "c",
-                                        {check.record, *check.roster, check.now, false});
+                                        {check.record, *check.roster, check.round, check.now, false});
   CHECK(verdict.value().is_restricted == is_partial);
 }
 

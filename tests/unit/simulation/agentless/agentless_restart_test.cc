@@ -1,5 +1,7 @@
 // Probes of agentless instances while servers restart or pause faster than a check can fail.
 
+#include <array>
+
 #include <catch2/catch.hpp>
 
 #include "lib/model/staleness.h"
@@ -18,6 +20,21 @@ void restart_one(AgentlessFleet& fleet, std::size_t at, Duration downtime = {}) 
   fleet.crash(at);
   fleet.world.run_for(downtime);
   fleet.restart(at);
+}
+
+bool is_run_by(AgentlessFleet& fleet, const std::string& id, std::size_t at) {
+  const std::string owner = fleet.read(0, "agent/checking-server?node=_agentless&check=service:" + id);
+  return owner.find('"' + fleet.config_of(at).node_name + '"') != std::string::npos;
+}
+
+/// Registers an instance whose check that server runs, and returns its ID.
+std::string enrol_for(AgentlessFleet& fleet, std::size_t at, const std::string& probe) {
+  for (std::string id = std::to_string(at) + "a";; id += 'a') {
+    REQUIRE(fleet.enrol(id, probe) == "200 ");
+    fleet.world.run_for(1s);
+    if (is_run_by(fleet, id, at)) return id;
+    REQUIRE(fleet.write(0, "agent/service/deregister/" + id) == "200 ");
+  }
 }
 
 TEST_CASE("repeated restarts fail a dead instance or report the age of its status", "[node][agentless]") {
@@ -60,9 +77,8 @@ TEST_CASE("restarts and losses of contact in turn fail a hung instance or report
   AgentlessFleet fleet;
   REQUIRE(fleet.enrol("a", kLongTimeout) == "200 ");
   REQUIRE(fleet.becomes("p", 8s));
-  const std::string owner = fleet.read(0, "agent/checking-server?node=_agentless&check=service:a");
   std::size_t at = 0;
-  while (owner.find('"' + fleet.config_of(at).node_name + '"') == std::string::npos) ++at;
+  while (!is_run_by(fleet, "a", at)) ++at;
   const std::size_t other = (at + GENERATE(1U, 2U)) % 3;
   fleet.target.hangs = true;
   for (int round = 0; round < 10 && fleet.health() != "c"; ++round) {
@@ -89,6 +105,46 @@ TEST_CASE("an only server that keeps pausing reports the age of a hung instance"
   }
   CHECK(fleet.becomes("c", 2min));
   CHECK(fleet.eventually([&] { return !is_aged(fleet, 0); }, 2s));
+}
+
+TEST_CASE("two pauses freeze the statuses also if other checks recover in between", "[node][agentless]") {
+  const int servers = GENERATE(1, 5);
+  CAPTURE(servers);
+  AgentlessFleet fleet([](agent::Config& config) { config.raft_multiplier = 10; }, servers);
+  CheckTarget healthy(fleet.world, "healthy", "10.1.0.2");
+  for (std::size_t at = 0; at < fleet.size(); ++at)
+    fleet.world.set_link(fleet.machine(at), healthy.machine, {.min_delay = 150ms, .max_delay = 200ms});
+  enrol_for(fleet, fleet.follower, kLongTimeout);
+  const std::string quick = R"("HTTP": "http://10.1.0.2/", "Interval": "1s", "Timeout": "1s")";
+  for (int i = 0; i < 12; ++i) REQUIRE(fleet.enrol(std::to_string(i), quick, "10.1.0.2", "other") == "200 ");
+  fleet.world.run_for(20s);
+  REQUIRE(fleet.health() == "p");
+  fleet.target.hangs = true;
+  for (const Duration wait : {6s, 70s}) {
+    fleet.world.run_for(wait);
+    fleet.world.pause(fleet.machine(fleet.leader), 2s);
+  }
+  fleet.world.run_for(20s);
+  CHECK_FALSE(fleet.eventually([&] { return fleet.health() != "c" && !is_aged(fleet, fleet.leader); }, 20s));
+  CHECK(fleet.becomes("c", 2min));
+}
+
+TEST_CASE("two outages freeze the statuses in whichever order their probes end", "[node][agentless]") {
+  AgentlessFleet fleet;
+  const std::array paused{fleet.follower, (fleet.follower + 1) % 3};
+  const std::size_t slower = GENERATE(0U, 1U);
+  enrol_for(fleet, paused.at(slower), R"("HTTP": "http://10.1.0.1/", "Interval": "2s", "Timeout": "40s")");
+  enrol_for(fleet, paused.at(1 - slower),
+            R"("HTTP": "http://10.1.0.1/", "Interval": "2s", "Timeout": "30s")");
+  REQUIRE(fleet.becomes("pp", 8s));
+  fleet.target.hangs = true;
+  fleet.world.run_for(4s);
+  for (const std::size_t at : paused) {
+    fleet.world.pause(fleet.machine(at), 2s);
+    fleet.world.run_for(8s);
+  }
+  CHECK(fleet.eventually([&] { return is_aged(fleet, fleet.leader); }, 30s));
+  CHECK(fleet.becomes("cc", 2min));
 }
 
 TEST_CASE("pauses in quick succession fail no healthy instance", "[node][agentless]") {
@@ -175,22 +231,13 @@ TEST_CASE("one pause of the leader does not freeze the statuses while probes han
 TEST_CASE("two restarts freeze the statuses until a probe in flight at a third server ends",
           "[node][agentless]") {
   AgentlessFleet fleet;
-  std::string name;
-  const auto runs_at_leader = [&] {
-    const std::string owner = fleet.read(0, "agent/checking-server?node=_agentless&check=service:" + name);
-    return owner.find('"' + fleet.config_of(fleet.leader).node_name + '"') != std::string::npos;
-  };
-  do {
-    if (!name.empty()) REQUIRE(fleet.write(0, "agent/service/deregister/" + name) == "200 ");
-    name += 'a';
-    REQUIRE(fleet.enrol(name, kLongTimeout) == "200 ");
-    REQUIRE(fleet.becomes("p", 8s));
-  } while (!runs_at_leader());
+  const std::string id = enrol_for(fleet, fleet.leader, kLongTimeout);
+  REQUIRE(fleet.becomes("p", 8s));
   fleet.target.hangs = true;
   fleet.world.run_for(6s);
   for (int restarts = 0; restarts < 2; ++restarts, fleet.world.run_for(4s))
     restart_one(fleet, fleet.follower);
-  REQUIRE(runs_at_leader());
+  REQUIRE(is_run_by(fleet, id, fleet.leader));
   CHECK(is_aged(fleet, fleet.leader));
   CHECK_THAT(env::TaskRegister::status(fleet.machine(fleet.leader), "agentless").message(),
              mentions("until each check has a result"));
