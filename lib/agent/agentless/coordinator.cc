@@ -268,7 +268,7 @@ model::Outcome Coordinator::take_report(const model::CheckReport& report) {
     for (const model::CheckObservation& observation : report.observations) judge(observation, report.server);
     if (report.has_probed) roster_.note_probed(report.server);
   }
-  round_.note_interruptions(roster_.take_restarts());
+  round_.note_interruptions(roster_.take_interruptions());
   if (roster_.has_probed())
     round_.advance(pending_, [this](const std::string& key) { return is_suspect(key); });
   if (!verdicts_.empty()) tick_in(Duration::zero());

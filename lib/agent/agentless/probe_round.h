@@ -28,10 +28,10 @@ class ProbeRound {
   /// A server's absence, which ended at that time, has invalidated a probe. Absences that end together have
   /// one cause, such as a pause of the leader, and count once per round.
   void note_lost_probe(Duration absent_until) {
-    const bool is_counted = absence_ && std::chrono::abs(absent_until - *absence_) < Roster::kGone;
-    if (!is_counted) note_interruptions(1);
-    absence_ = absent_until;
     suspects_.reset();
+    if (absence_ && std::chrono::abs(absent_until - *absence_) < Roster::kGone) return;
+    absence_ = absent_until;
+    note_interruptions(1);
   }
   /// The check has passed or failed since it was suspected.
   void note_decided(const std::string& key) {
@@ -61,7 +61,7 @@ class ProbeRound {
   static constexpr std::uint64_t kRepeated = 2;
 
   LostProbes lost_;
-  std::optional<Duration> absence_;  ///< the end of the last one that lost a probe in this round
+  std::optional<Duration> absence_;                ///< the end of the last one that was counted in this round
   std::optional<std::set<std::string>> suspects_;  ///< empty until all servers have probed their shares
 };
 

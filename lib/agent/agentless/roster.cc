@@ -8,9 +8,14 @@
 namespace discovery::agentless {
 
 Roster::Roster(std::string leader, std::uint64_t first_id, Duration now)
-    : began_(now), next_id_(first_id / 2 + 1), plan_{.leader = std::move(leader)}, degraded_at_(now) {}
+    : began_(now),
+      next_id_(first_id / 2 + 1),
+      advanced_at_(now),
+      plan_{.leader = std::move(leader)},
+      degraded_at_(now) {}
 
 void Roster::advance(Duration now, std::size_t cluster_size) {
+  time_handover(now);
   std::erase_if(servers_, [&](const auto& server) { return now - server.second.seen > kGone; });
   std::vector<std::string> names;
   std::size_t punctual = 0;
@@ -37,9 +42,10 @@ void Roster::advance(Duration now, std::size_t cluster_size) {
 void Roster::note_report(const std::string& server, std::uint64_t plan, Duration now) {
   const auto [entry, added] = servers_.try_emplace(server);
   entry->second.seen = now;
+  entry->second.followed_plan = plan;
   const bool restarted = std::exchange(entry->second.has_plan, plan != 0) && plan == 0;
   if (!added && !restarted) return;
-  if (plan == 0) ++restarts_;
+  if (plan == 0) ++interruptions_;
   if (plan_.id != 0) {
     entry->second.absent_until = now;
     // A new ID makes the servers repeat the confirmations that it has lost.
@@ -50,11 +56,20 @@ void Roster::note_report(const std::string& server, std::uint64_t plan, Duration
     entry->second.probation_until = heard->second;
 }
 
-bool Roster::has_probed() const {
-  return plan_.id != 0 && std::ranges::all_of(plan_.servers, [this](const std::string& name) {
-           const auto server = servers_.find(name);
-           return server != servers_.end() && server->second.probed_plan == plan_.id;
-         });
+bool Roster::all_have(std::uint64_t Reporter::*plan) const {
+  return std::ranges::all_of(plan_.servers, [&](const std::string& name) {
+    const auto server = servers_.find(name);
+    return server != servers_.end() && server->second.*plan == plan_.id;
+  });
+}
+
+void Roster::time_handover(Duration now) {
+  // A pause of the leader is no failed handover.
+  const Duration elapsed = std::min(now - std::exchange(advanced_at_, now), kLate);
+  handover_for_ = all_have(&Reporter::followed_plan) ? Duration::zero() : handover_for_ + elapsed;
+  if (handover_for_ < kLongestHandover) return;
+  handover_for_ = {};
+  ++interruptions_;
 }
 
 void Roster::note_false_alarm(const std::string& name, Duration now) {

@@ -22,6 +22,9 @@ class Roster {
   static constexpr Duration kLate = std::chrono::milliseconds(600);
   /// After this long it loses its share.
   static constexpr Duration kGone = std::chrono::milliseconds(1500);
+  /// Timeout for all servers to take up their shares. If servers fail in turn, each new plan can give a share
+  /// to one that is already out of reach, so that nobody probes it.
+  static constexpr Duration kLongestHandover = 2 * kGone;
   /// A server that returns twice within this time must report for as long to get a share. Otherwise its
   /// checks would keep moving, and its own probes would be ignored.
   static constexpr Duration kProbation = std::chrono::seconds(30);
@@ -39,14 +42,14 @@ class Roster {
   void note_report(const std::string& server, std::uint64_t plan, Duration now);
   /// The server has probed its share of the current plan. REQUIRES: it has just reported.
   void note_probed(const std::string& server) { servers_.at(server).probed_plan = plan_.id; }
-  /// The number of restarts since the last call.
-  std::uint64_t take_restarts() noexcept { return std::exchange(restarts_, 0); }
+  /// The number of restarts, and of handovers that have timed out, since the last call.
+  std::uint64_t take_interruptions() noexcept { return std::exchange(interruptions_, 0); }
   /// A second server has contradicted this one.
   void note_false_alarm(const std::string& name, Duration now);
 
   bool is_current(std::uint64_t plan) const noexcept { return plan != 0 && plan == plan_.id; }
   /// Whether there is a plan, and every server has probed its share of it.
-  bool has_probed() const;
+  bool has_probed() const { return plan_.id != 0 && all_have(&Reporter::probed_plan); }
   /// The last time at which a server was late or missing.
   Duration degraded_at() const noexcept { return degraded_at_; }
   /// When a reporting server was last left out. Its own network may have failed a probe that began earlier.
@@ -64,7 +67,7 @@ class Roster {
   struct Reporter {
     Duration seen{};
     bool has_plan = false;
-    std::uint64_t probed_plan = 0;
+    std::uint64_t followed_plan = 0, probed_plan = 0;
     Duration absent_until = Duration::min();
     Duration probation_until{};
     std::set<std::string> confirm{};
@@ -72,9 +75,15 @@ class Roster {
     Duration counting_until{};
   };
 
+  /// Whether that member is the current plan's ID at every server with a share.
+  bool all_have(std::uint64_t Reporter::*plan) const;
+  void time_handover(Duration now);
+
   const Duration began_;
   std::uint64_t next_id_;
-  std::uint64_t restarts_ = 0;
+  std::uint64_t interruptions_ = 0;
+  Duration advanced_at_;
+  Duration handover_for_{};  ///< since all servers with a share last followed the same plan
   std::map<std::string, Reporter> servers_;
   std::map<std::string, Duration> heard_;  ///< at any time; until when a return starts a probation
   CheckPlan plan_;

@@ -1,5 +1,6 @@
 // Probes of agentless instances while servers restart or pause faster than a check can fail.
 
+#include <algorithm>
 #include <array>
 
 #include <catch2/catch.hpp>
@@ -145,6 +146,27 @@ TEST_CASE("two outages freeze the statuses in whichever order their probes end",
   }
   CHECK(fleet.eventually([&] { return is_aged(fleet, fleet.leader); }, 30s));
   CHECK(fleet.becomes("cc", 2min));
+}
+
+TEST_CASE("followers that fail in turn leave no dead instance passing without an age", "[node][agentless]") {
+  const Duration step = GENERATE(1000ms, 1250ms, 1350ms);
+  CAPTURE(step.count());
+  AgentlessFleet fleet([](agent::Config& config) { config.raft_multiplier = 10; });
+  fleet.enrol_many();
+  for (std::size_t round = 0; round < 40; ++round, fleet.world.run_for(step)) {
+    fleet.world.pause(fleet.machine((fleet.leader + 1 + round % 2) % 3), 1650ms);
+    if (round == 8) fleet.target.status = 500;
+    if (round < 30) continue;
+    model::Read stale;
+    stale.consistency = Consistency::kStale;
+    const auto answer =
+        fleet.wait_for(fleet.backend(fleet.leader).query(model::ListServiceChecks{"web", {}}, stale));
+    const auto is_critical = [](const model::CheckPtr& check) { return check->status == model::kCritical; };
+    REQUIRE((model::is_outdated(answer->meta) ||
+             std::ranges::all_of(std::get<model::Checks>(answer->value()), is_critical)));
+  }
+  CHECK(fleet.becomes(std::string(AgentlessFleet::kMany, 'c'), 10s));
+  CHECK(fleet.eventually([&] { return !is_aged(fleet, fleet.leader); }, 2min));
 }
 
 TEST_CASE("pauses in quick succession fail no healthy instance", "[node][agentless]") {
