@@ -17,6 +17,7 @@ namespace discovery::raft {
 namespace {
 
 constexpr std::size_t kReadBytes = std::size_t{64} << 10;
+constexpr std::size_t kKeptInput = 4 * kReadBytes;
 /// The delay before a server that failed is dialed again.
 constexpr base::Backoff kRedial{std::chrono::milliseconds(10), std::chrono::milliseconds(500)};
 /// A snapshot has the timeout for each of these.
@@ -381,6 +382,9 @@ class TcpTransport::Session {
       Result<ReceivedRequest> request =
           decode_request(static_cast<Rpc>(input_.front()), body.substr(0, scanner_.size()));
       input_.erase(0, 1 + scanner_.size());
+      // The buffer of a large request is kept only while more of them follow.
+      if (scanner_.size() < kReadBytes && input_.size() < kReadBytes && input_.capacity() > kKeptInput)
+        input_.shrink_to_fit();
       scanner_ = ValueScanner(1);
       if (!request.ok()) {
         refuse(encode_error(request.status().message()));
