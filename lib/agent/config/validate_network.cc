@@ -7,6 +7,7 @@
 
 #include "lib/agent/config/explain.h"
 #include "lib/foundation/base/encoding.h"
+#include "lib/foundation/base/ip_address.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/env/env.h"
 #include "lib/model/catalog/validation.h"

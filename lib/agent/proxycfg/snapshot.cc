@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "lib/model/mesh/discovery_chain.h"
+
 namespace discovery::proxycfg {
 
 std::string_view represented_service(const model::ServiceInstance& service) {

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "lib/cluster/ca/certificates.h"
+#include "lib/model/forward.h"
 
 namespace discovery::mesh {
 

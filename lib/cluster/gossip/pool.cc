@@ -540,8 +540,8 @@ void Pool::join(const std::vector<std::string>& addresses, bool ignore_old_event
       if (!found.ok()) {
         joining->fail(found.status().code(), "Failed to resolve " + host + ": " + found.status().message());
       } else {
-        for (std::string& address : *found) {
-          at.address = std::move(address);
+        for (std::string& resolved : *found) {
+          at.address = std::move(resolved);
           join_address(at, name, ignore_old_events, joining);
         }
       }

@@ -10,6 +10,7 @@
 #include "lib/cluster/state/protection.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/model/config/config_entry.h"
+#include "lib/model/mesh/topology.h"
 
 namespace discovery::state {
 namespace {

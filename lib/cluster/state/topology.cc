@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "lib/cluster/state/config_entries.h"
 #include "lib/cluster/state/gateways.h"
 #include "lib/cluster/state/mesh_reads.h"
 #include "lib/cluster/state/reads.h"
