@@ -102,6 +102,7 @@ void Core::answer(const Message& request, Body body, Index needs) {
   }
   post({options_.id, request.from, term, request.ticket, std::move(body)}, needs);
 }
+template void Core::answer(const Message&, SnapshotReply, Index);  // for core_staging.cc
 
 // --- the disk -------------------------------------------------------------------------------------------
 

@@ -161,21 +161,21 @@ TEST_CASE_METHOD(SimulatedRaft, "the last of many changes of a member holds, als
                  "[raft_node]") {
   form();
   for (const int i : {4, 5}) REQUIRE(launch(i).ok());
-  std::mt19937 random(1);  // NOLINT(bugprone-random-generator-seed): repeatable
+  std::mt19937 generator(1);  // NOLINT(bugprone-random-generator-seed): repeatable
   for (int round = 0; round < 100; ++round) {
     CAPTURE(round);
     RaftNode& caller = *nodes[1 + round % 3];
     std::vector<std::future<Result<Unit>>> pending;
-    if (random() % 2 == 0)
+    if (generator() % 2 == 0)
       pending.push_back(
           nodes[std::stoi(view(1).leader)]->transfer_leadership(member(1 + round % 2).id).future());
-    for (int i = 0; i < 5; ++i, run(random() % 3 * 1ms)) {
-      RaftMember some = member(random() % 2 == 0 ? 4 : 5);
-      some.votes = random() % 2 == 0;
+    for (int i = 0; i < 5; ++i, run(generator() % 3 * 1ms)) {
+      RaftMember some = member(generator() % 2 == 0 ? 4 : 5);
+      some.votes = generator() % 2 == 0;
       pending.push_back(
-          (random() % 3 == 0 ? caller.remove_member(some.id) : caller.set_member(some)).future());
+          (generator() % 3 == 0 ? caller.remove_member(some.id) : caller.set_member(some)).future());
     }
-    const RaftMember last{"4", member(4).address, random() % 2 == 0};
+    const RaftMember last{"4", member(4).address, generator() % 2 == 0};
     if (code_of(caller.set_member(last)) != Code::kOk) REQUIRE(code_of(caller.set_member(last)) == Code::kOk);
     run(3s);
     REQUIRE(std::ranges::any_of(view(1).members, [&](const RaftMember& each) {
