@@ -11,13 +11,13 @@
 #include "lib/cluster/raft/wire.h"
 #include "lib/foundation/base/backoff.h"
 #include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/base/trim_buffer.h"
 #include "lib/foundation/base/url_parts.h"
 
 namespace discovery::raft {
 namespace {
 
 constexpr std::size_t kReadBytes = std::size_t{64} << 10;
-constexpr std::size_t kKeptInput = 4 * kReadBytes;
 /// The delay before a server that failed is dialed again.
 constexpr base::Backoff kRedial{std::chrono::milliseconds(10), std::chrono::milliseconds(500)};
 /// A snapshot has the timeout for each of these.
@@ -228,6 +228,7 @@ class TcpTransport::Link {
         std::optional<Message> answer = std::move(pending);
         asked_.pop_front();
         input_.erase(0, scanner_.size());
+        base::trim_buffer(input_, scanner_.size());
         scanner_ = ValueScanner(kValues);
         failures_ = 0;
         if (answer) owner_.receive_(*std::move(answer));
@@ -243,7 +244,7 @@ class TcpTransport::Link {
     const bool sent = stream_ != nullptr;
     stream_.reset();
     output_.reset();
-    input_.clear();
+    std::string().swap(input_);
     scanner_ = ValueScanner(kValues);
     timer_->cancel();
     watching_ = false;
@@ -382,9 +383,7 @@ class TcpTransport::Session {
       Result<ReceivedRequest> request =
           decode_request(static_cast<Rpc>(input_.front()), body.substr(0, scanner_.size()));
       input_.erase(0, 1 + scanner_.size());
-      // The buffer of a large request is kept only while more of them follow.
-      if (scanner_.size() < kReadBytes && input_.size() < kReadBytes && input_.capacity() > kKeptInput)
-        input_.shrink_to_fit();
+      base::trim_buffer(input_, scanner_.size());
       scanner_ = ValueScanner(1);
       if (!request.ok()) {
         refuse(encode_error(request.status().message()));

@@ -14,6 +14,7 @@
 #include "lib/foundation/base/adaptive_buffer.h"
 #include "lib/foundation/base/reason.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/trim_buffer.h"
 #include "lib/net/tls/client_sessions.h"
 #include "lib/net/tls/credentials.h"
 #include "lib/net/tls/openssl.h"
@@ -459,7 +460,10 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
     const std::array<std::string_view, 1> pieces = {pending_};
     below_->write(pieces, [this](Status status) {
       flushing_ = false;
+      const std::size_t sent = pending_.size();
       pending_.clear();
+      base::trim_buffer(pending_, sent);
+      base::trim_buffer(wire_.output, sent);
       if (!status.ok()) write_failure_ = std::move(status);
       if (!wire_.output.empty() && write_failure_.ok()) return flush();
       if (wire_.output.empty()) pending_.swap(wire_.output);  // so that only one of them grows

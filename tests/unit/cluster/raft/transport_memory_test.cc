@@ -3,7 +3,6 @@
 #include <chrono>
 #include <cstddef>
 #include <string>
-#include <utility>
 #include <variant>
 
 #include <catch2/catch.hpp>
@@ -18,32 +17,35 @@
 namespace discovery::raft {
 namespace {
 
-TEST_CASE("A connection frees the buffer of a large request", "[raft][wire]") {
+TEST_CASE("A connection frees the buffers of large requests and replies", "[raft][wire]") {
   env::Simulation world(1);
-  env::SimEnv& sender = world.add_env("leader");
-  env::SimEnv& receiver = world.add_env("follower");
-  TcpTransport leader(sender, {.address = sender.address() + ":8300"});
-  TcpTransport follower(receiver, {.address = receiver.address() + ":8300"});
-  REQUIRE(follower.listen({receiver.address(), 8300}).ok());
-  follower.start("follower", [&](const Message& request) {
-    follower.send({}, {"follower", "leader", 1, request.ticket, AppendReply{}});
+  env::SimEnv& sender = world.add_env("caller");
+  env::SimEnv& receiver = world.add_env("callee");
+  TcpTransport caller(sender, {.address = sender.address() + ":8300"});
+  TcpTransport callee(receiver, {.address = receiver.address() + ":8300"});
+  REQUIRE(callee.listen({receiver.address(), 8300}).ok());
+  callee.start("callee", [&](const Message& request) {
+    const std::string command = std::get<CommandRequest>(request.body).command.str();
+    callee.send(
+        {}, {"callee", "caller", 1, request.ticket, CommandReply{CommandReply::Outcome::kApplied, command}});
   });
-  int accepted = 0;
-  leader.start("leader", [&](const Message& reply) {
-    if (std::get<AppendReply>(reply.body).outcome == AppendReply::Outcome::kAccepted) ++accepted;
-  });
-  const auto append = [&](std::size_t bytes) {
-    AppendRequest request{.previous = {1, 1},
-                          .entries = {{2, 1, EntryType::kCommand, std::string(bytes, 'x')}}};
-    leader.send({Server::kVoter, "follower", receiver.address() + ":8300"},
-                {"leader", "follower", 1, {}, std::move(request)});
-    REQUIRE(world.run_until([&, before = accepted] { return accepted > before; }, std::chrono::seconds(5)));
+  std::size_t echoed = 0;
+  caller.start("caller",
+               [&](const Message& reply) { echoed = std::get<CommandReply>(reply.body).text.size(); });
+  const auto echo = [&](std::size_t bytes) {
+    caller.send({Server::kVoter, "callee", receiver.address() + ":8300"},
+                {"caller", "callee", 1, {}, CommandRequest{std::string(bytes, 'x')}});
+    REQUIRE(world.run_until([&] { return echoed == bytes; }, std::chrono::seconds(5)));
+    world.run_for(std::chrono::seconds(1));
   };
 
-  append(10);
+  echo(10);
   const std::ptrdiff_t before = count.bytes;
-  append(std::size_t{4} << 20);
-  append(10);
+  SECTION("at once, if they are very large") { echo(std::size_t{8} << 20); }
+  SECTION("after the next small message") {
+    echo(std::size_t{1} << 20);
+    echo(10);
+  }
   CHECK(count.bytes - before < 512 << 10);
 }
 
