@@ -122,7 +122,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   const state::Store& store() const noexcept { return machine_.store(); }
   /// Null for a server that is alone.
   Neighbours* neighbours() const noexcept { return options_.neighbours; }
-  /// Completes once store() has every write that was committed before. kUnavailable.
+  /// Completes once store() has every write that was committed before. Waits for a leader. kUnavailable.
   Async<Unit> catch_up();
   /// Logs a valid command, which is neither authorized nor forwarded.
   Async<model::Outcome> propose(const model::Command& command, const Call& call);

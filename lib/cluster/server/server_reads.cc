@@ -114,9 +114,12 @@ Async<model::SavedState> Server::save_state(const Call& call, bool stale) {
 Async<Unit> Server::catch_up() {
   if (stopping_) return stopped();
   if (may_answer(Consistency::kDefault)) return Unit();
-  if (read_rounds_ && !leader_address().empty() && !read_rounds_->leader_serves_read_index())
-    return Status(Code::kUnavailable, "the leader has not reported a feature level");
-  return log_->read_barrier();
+  if (!read_rounds_) return log_->read_barrier();
+  return route_.ask<Unit>([this](model::Backend& /*leader*/) -> Async<Unit> {
+    if (stopping_) return stopped();
+    if (leader_ || read_rounds_->leader_serves_read_index()) return log_->read_barrier();
+    return Status(Code::kNotLeader, "the leader has not reported a feature level");
+  });
 }
 
 model::ServerView Server::view() {

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <array>
+#include <string>
+#include <vector>
 
 #include <catch2/catch.hpp>
 
@@ -31,6 +33,7 @@ bool is_run_by(AgentlessFleet& fleet, const std::string& id, std::size_t at) {
 /// Registers an instance whose check that server runs, and returns its ID.
 std::string enrol_for(AgentlessFleet& fleet, std::size_t at, const std::string& probe) {
   for (std::string id = std::to_string(at) + "a";; id += 'a') {
+    REQUIRE(id.size() < 100);
     REQUIRE(fleet.enrol(id, probe) == "200 ");
     fleet.world.run_for(1s);
     if (is_run_by(fleet, id, at)) return id;
@@ -71,6 +74,27 @@ TEST_CASE("repeated restarts fail a dead instance or report the age of its statu
   fleet.target.hangs = false;
   REQUIRE(fleet.becomes(std::string(AgentlessFleet::kMany, 'p'), 1min));
   CHECK_FALSE(is_aged(fleet, 0));
+}
+
+TEST_CASE("reads of the agent API wait for a restarted server and for a new leader", "[node][agentless]") {
+  const bool restarts_leader = GENERATE(false, true);
+  CAPTURE(restarts_leader);
+  AgentlessFleet fleet;
+  REQUIRE(fleet.enrol("a", kHttpProbe) == "200 ");
+  restart_one(fleet, restarts_leader ? fleet.leader : fleet.follower);
+  std::vector<std::string> answers;
+  std::size_t sent = 0;
+  for (Duration elapsed{}; elapsed < 3s; elapsed += 1ms, fleet.world.run_for(1ms)) {
+    for (std::size_t at = 0; at < fleet.size(); ++at, ++sent) {
+      fleet.send(at, "GET", "agent/services").then([&](Result<std::string> answer) {
+        answers.push_back(*std::move(answer));
+      });
+    }
+  }
+  REQUIRE(fleet.eventually([&] { return answers.size() == sent; }, 10s));
+  answers.erase(std::ranges::unique(answers).begin(), answers.end());
+  CHECK_THAT(answers.front(), StartsWith(R"(200 {"a":)"));
+  CHECK(answers == std::vector{answers.front()});
 }
 
 TEST_CASE("restarts and losses of contact in turn fail a hung instance or report its age",
