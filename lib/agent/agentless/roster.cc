@@ -15,7 +15,7 @@ Roster::Roster(std::string leader, std::uint64_t first_id, Duration now)
       degraded_at_(now) {}
 
 void Roster::advance(Duration now, std::size_t cluster_size) {
-  time_handover(now);
+  time_reassignment(now);
   std::erase_if(servers_, [&](const auto& server) { return now - server.second.seen > kGone; });
   std::vector<std::string> names;
   std::size_t punctual = 0;
@@ -63,12 +63,12 @@ bool Roster::all_have(std::uint64_t Reporter::*plan) const {
   });
 }
 
-void Roster::time_handover(Duration now) {
-  // A pause of the leader is no failed handover.
+void Roster::time_reassignment(Duration now) {
+  // A pause of the leader is no failed reassignment.
   const Duration elapsed = std::min(now - std::exchange(advanced_at_, now), kLate);
-  handover_for_ = all_have(&Reporter::followed_plan) ? Duration::zero() : handover_for_ + elapsed;
-  if (handover_for_ < kLongestHandover) return;
-  handover_for_ = {};
+  reassigning_for_ = all_have(&Reporter::followed_plan) ? Duration::zero() : reassigning_for_ + elapsed;
+  if (reassigning_for_ < kLongestReassignment) return;
+  reassigning_for_ = {};
   ++interruptions_;
 }
 

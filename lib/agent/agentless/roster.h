@@ -24,7 +24,7 @@ class Roster {
   static constexpr Duration kGone = std::chrono::milliseconds(1500);
   /// Timeout for all servers to take up their shares. If servers fail in turn, each new plan can give a share
   /// to one that is already out of reach, so that nobody probes it.
-  static constexpr Duration kLongestHandover = 2 * kGone;
+  static constexpr Duration kLongestReassignment = 2 * kGone;
   /// A server that returns twice within this time must report for as long to get a share. Otherwise its
   /// checks would keep moving, and its own probes would be ignored.
   static constexpr Duration kProbation = std::chrono::seconds(30);
@@ -42,7 +42,7 @@ class Roster {
   void note_report(const std::string& server, std::uint64_t plan, Duration now);
   /// The server has probed its share of the current plan. REQUIRES: it has just reported.
   void note_probed(const std::string& server) { servers_.at(server).probed_plan = plan_.id; }
-  /// The number of restarts, and of handovers that have timed out, since the last call.
+  /// The number of restarts, and of reassignments that have timed out, since the last call.
   std::uint64_t take_interruptions() noexcept { return std::exchange(interruptions_, 0); }
   /// A second server has contradicted this one.
   void note_false_alarm(const std::string& name, Duration now);
@@ -77,13 +77,13 @@ class Roster {
 
   /// Whether that member is the current plan's ID at every server with a share.
   bool all_have(std::uint64_t Reporter::*plan) const;
-  void time_handover(Duration now);
+  void time_reassignment(Duration now);
 
   const Duration began_;
   std::uint64_t next_id_;
   std::uint64_t interruptions_ = 0;
   Duration advanced_at_;
-  Duration handover_for_{};  ///< since all servers with a share last followed the same plan
+  Duration reassigning_for_{};  ///< since all servers with a share last followed the same plan
   std::map<std::string, Reporter> servers_;
   std::map<std::string, Duration> heard_;  ///< at any time; until when a return starts a probation
   CheckPlan plan_;

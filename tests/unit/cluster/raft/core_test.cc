@@ -123,7 +123,8 @@ TEST_CASE_METHOD(ScriptedCore, "No rhythm of pauses makes a request look newer t
 
 TEST_CASE_METHOD(ScriptedCore, "A leader echoes the reply to its latest request", "[raft][core]") {
   const auto next_echo = [&] {
-    while (true) {
+    for (int wakes = 0;; ++wakes) {
+      REQUIRE(wakes < 100);
       now = core->next_wake();
       core->wake(now);
       for (const Message& message : flush())
