@@ -128,6 +128,13 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
   }
   audit::AuditedBackend backend(std::string_view method) const { return {service_.backend_, origin(method)}; }
 
+  /// Cancels a read or renewal when the stream ends. Its caller repeats it elsewhere, so a copy that this
+  /// server kept forwarding would double the load with each change of leader.
+  std::stop_token stop_token() {
+    if (!stop_.stop_possible()) stop_ = std::stop_source();
+    return stop_.get_token();
+  }
+
   void present(const std::string& token) {
     has_share_ = service_.options_.present_token && service_.options_.present_token(stream_->remote(), token);
   }
@@ -228,11 +235,8 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
     }
     if (auto* upstreams = std::get_if<model::ListUpstreams>(&question->query))
       upstreams->default_allow = showing.default_allow;
-    if (read.min_index > 0) {
-      stop_ = std::stop_source();
-      read.call.stop = stop_.get_token();
-      if (again_ != 0) read.min_index = again_;
-    }
+    read.call.stop = stop_token();
+    if (read.min_index > 0 && again_ != 0) read.min_index = again_;
     if (head_.repeats && read.min_index > 0 && arguments.size() <= kMostRepeated) {
       if (again_ == 0) arguments_ = arguments;
       again_ = read.min_index;
@@ -388,6 +392,7 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
     Call call;
     call.token = std::move(renewal.token);
     call.datacenter = std::move(renewal.datacenter);
+    call.stop = stop_token();
     backend("Session.Renew")
         .renew_session(std::move(renewal.session), std::move(call))
         .then([weak = weak_from_this()](Result<model::SessionPtr> session) {
