@@ -99,7 +99,9 @@ class LeaderRoute {
       // The time for which a blocking query was with a leader is no time without one.
       if (question->blocks && now - question->asked > std::max<Duration>(hold_timeout_ / 2, kMinBlockedTime))
         question->due = now + hold_timeout_;
-      if (!refused || now >= question->due) return question->done(std::move(result));
+      if (!refused) return question->done(std::move(result));
+      if (now >= question->due)
+        return question->done(code == Code::kCancelled ? no_leader() : result.status());
       wait(std::move(question), result.status());
     });
   }
