@@ -1,6 +1,7 @@
 // A server's read path: consistency modes, forwarding and watches.
 
 #include <algorithm>
+#include <chrono>
 #include <memory>
 #include <mutex>
 #include <stop_token>
@@ -115,10 +116,13 @@ Async<Unit> Server::catch_up() {
   if (stopping_) return stopped();
   if (may_answer(Consistency::kDefault)) return Unit();
   if (!read_rounds_) return log_->read_barrier();
-  return route_.ask<Unit>([this](model::Backend& /*leader*/) -> Async<Unit> {
+  const Duration due = env_.clock().monotonic() + options_.hold_timeout;
+  return route_.ask<Unit>([this, due](model::Backend& /*leader*/) -> Async<Unit> {
+    constexpr Duration kMinTimeout = std::chrono::seconds(1);
     if (stopping_) return stopped();
-    if (leader_ || read_rounds_->leader_serves_read_index()) return log_->read_barrier();
-    return Status(Code::kNotLeader, "the leader has not reported a feature level");
+    if (!leader_ && !read_rounds_->leader_serves_read_index())
+      return Status(Code::kNotLeader, "the leader has not reported a feature level");
+    return options_.raft_log->read_barrier_within(std::max(due - env_.clock().monotonic(), kMinTimeout));
   });
 }
 

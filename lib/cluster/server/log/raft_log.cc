@@ -64,11 +64,11 @@ Async<model::Outcome> RaftLog::propose(std::string entry, Duration timeout) {
       });
 }
 
-Async<Unit> RaftLog::read_barrier() {
+Async<Unit> RaftLog::read_barrier_within(Duration timeout) {
   // Where there are others the lease would do as well, if no clock ever stood still.
   if (node_->core().configuration().voters() == 1 && node_->reads_at_once() && node_->idle()) return Unit{};
-  return Async<Unit>::pending([this](Async<Unit>::Callback done) {
-    node_->barrier({}, [done = std::move(done)](Status passed) mutable {
+  return Async<Unit>::pending([this, timeout](Async<Unit>::Callback done) {
+    node_->barrier(timeout, [done = std::move(done)](Status passed) mutable {
       passed.ok() ? done(Unit{}) : done(std::move(passed));
     });
   });

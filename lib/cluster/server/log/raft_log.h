@@ -39,7 +39,9 @@ class RaftLog final : public ReplicatedLog, private raft::Consumer {
   /// Errors: as raft::Node::start().
   Status start(ReplicatedLog::Consumer& consumer) override;
   Async<model::Outcome> propose(std::string entry, Duration timeout) override;
-  Async<Unit> read_barrier() override;
+  Async<Unit> read_barrier() override { return read_barrier_within({}); }
+  /// A zero `timeout` is the node's default.
+  Async<Unit> read_barrier_within(Duration timeout);
   Async<state::LeftOut> replace_state(UniqueFunction<base::Blob()> image, Index from) override;
   void resume() override { node_->resume_applying(); }
   std::optional<std::string> cluster_id() const override;

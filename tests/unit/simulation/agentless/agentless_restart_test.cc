@@ -97,6 +97,14 @@ TEST_CASE("reads of the agent API wait for a restarted server and for a new lead
   CHECK(answers == std::vector{answers.front()});
 }
 
+TEST_CASE("reads of the agent API at a cut-off server fail after the hold timeout", "[node][agentless]") {
+  AgentlessFleet fleet;
+  fleet.isolate(fleet.follower);
+  const Duration asked = fleet.world.now();
+  CHECK_THAT(fleet.read(fleet.follower, "agent/services"), StartsWith("500"));
+  CHECK(fleet.world.now() - asked < fleet.config_of(fleet.follower).rpc_hold_timeout + 1s);
+}
+
 TEST_CASE("restarts and losses of contact in turn fail a hung instance or report its age",
           "[node][agentless]") {
   AgentlessFleet fleet;
