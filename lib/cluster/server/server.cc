@@ -325,7 +325,8 @@ Async<model::Outcome> Server::apply_here(model::Command&& command, const Call& c
   if (!is_local(call.datacenter) || !is_local(datacenter_of(command))) return model::no_path();
   if (!leader_) {
     return route_.ask<model::Outcome>(
-        [command = std::move(command), call](model::Backend& leader) { return leader.apply(command, call); });
+        [command = std::move(command), call](model::Backend& leader) { return leader.apply(command, call); },
+        call.stop);
   }
   if (const auto* authority = std::get_if<model::AuthorityCommand>(&command);
       authority != nullptr && !model::is_logged(authority->change->verb)) {
@@ -487,7 +488,7 @@ Async<model::SessionPtr> Server::renew_here(const std::string& id, const Call& c
   if (!is_local(call.datacenter)) return model::no_path();
   if (!leader_) {
     return route_.ask<model::SessionPtr>(
-        [id, call](model::Backend& leader) { return leader.renew_session(id, call); });
+        [id, call](model::Backend& leader) { return leader.renew_session(id, call); }, call.stop);
   }
   // A successor may have ended the session.
   if (!confirmed && !may_answer(Consistency::kDefault))

@@ -183,7 +183,8 @@ Async<model::Outcome> Server::apply_for_caller(model::Command&& command, const C
         [deferral, command = std::move(command), call](model::Backend& leader) -> Async<model::Outcome> {
           const Status deferred = deferral(command);
           return deferred.ok() ? leader.apply(command, call) : Status(Code::kNotLeader, deferred.message());
-        });
+        },
+        call.stop);
   }
   if (leader_ && !confirmed && model::may_skip_log(command) && !may_answer(Consistency::kDefault)) {
     return after_barrier<model::Outcome>([this, command = std::move(command), call]() mutable {

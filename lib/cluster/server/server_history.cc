@@ -143,7 +143,7 @@ Async<model::Outcome> Server::append_if_unchanged(model::RollbackRange range, co
     return append(kind, call, std::move(entry));
   };
   const bool idle = options_.raft_log == nullptr || options_.raft_log->node().idle();
-  return idle ? attempt(*this) : route_.ask<model::Outcome>(std::move(attempt));
+  return idle ? attempt(*this) : route_.ask<model::Outcome>(std::move(attempt), call.stop);
 }
 
 /// Below feature level 4 a purge leaves no markers. An entry just before it then records that the policy's

@@ -1,6 +1,9 @@
 // Requests that servers forward while leaders come and go.
 
 #include <cstddef>
+#include <cstdint>
+#include <stop_token>
+#include <vector>
 
 #include <catch2/catch.hpp>
 
@@ -22,6 +25,53 @@ TEST_CASE("One caller does not overload servers whose leader keeps changing", "[
     if (status.code() == Code::kUnavailable) ++unanswered;
   }
   CHECK(unanswered > 0);
+}
+
+TEST_CASE("Callers below the limit do not overload servers whose leader keeps changing",
+          "[node][forwarding]") {
+  Fleet fleet(GENERATE(1U, 2U));
+  fleet.await_leader();
+  fleet.world.set_link({.min_delay = 170ms, .max_delay = 280ms});
+  std::vector<Fleet::Waiting<model::Answer>> reads(100);
+  std::size_t refused = 0;
+  for (int step = 0; step < 1200; ++step, fleet.world.run_for(100ms)) {
+    for (std::size_t caller = 0; caller < reads.size(); ++caller) {
+      auto& read = reads[caller];
+      if (read && !read->has_value()) continue;
+      if (read && (*read)->status().code() == Code::kResourceExhausted) ++refused;
+      read = Fleet::begin(fleet.backend(caller % 3).query(model::GetKey{"a"}, {}));
+    }
+  }
+  CHECK(refused == 0);
+}
+
+TEST_CASE("A cancelled write is not repeated under the next leader", "[node][forwarding]") {
+  int own_terms = 0;
+  for (std::uint64_t seed = 1; seed <= 6; ++seed) {
+    CAPTURE(seed);
+    Fleet fleet(seed);
+    fleet.world.run_for(20s);
+    const std::size_t leader = fleet.await_leader();
+    const std::size_t follower = (leader + 1) % 3;
+    REQUIRE(fleet.put(follower, "a", "opens the connection").ok());
+    fleet.world.set_link({.min_delay = 20ms, .max_delay = 20ms});
+    fleet.world.run_for(2s);
+    std::stop_source caller;
+    const auto write = Fleet::begin(fleet.backend(follower).apply(
+        model::KvOperation{.key = "a", .value = "old"}, {.stop = caller.get_token()}));
+    // The leader has replicated the write, but not answered.
+    fleet.world.run_for(50ms);
+    fleet.world.pause(fleet.machine(leader), 10s);
+    REQUIRE(fleet.world.run_until([&] { return fleet.leader_of(follower).value_or(leader) != leader; }, 5s));
+    if (fleet.leader_of(follower) == follower) ++own_terms;
+    REQUIRE(fleet.get(follower, "a") == "old");
+    REQUIRE(fleet.put(follower, "a", "new").ok());
+    caller.request_stop();
+    fleet.world.run_for(20s);
+    CHECK(write->value().status().code() == Code::kCancelled);
+    CHECK(fleet.get(follower, "a") == "new");
+  }
+  CHECK(own_terms > 0);
 }
 
 TEST_CASE("A cut-off server fails reads for want of a leader", "[node][forwarding]") {

@@ -48,6 +48,7 @@ void LeaderRoute::lead_to(bool here, const std::string& address) {
 Async<model::Answer> LeaderRoute::query(model::Query query, model::Read read, std::optional<Duration> hold) {
   const Duration until = env_.clock().monotonic() + read.wait;
   const bool blocks = read.min_index > 0;
+  std::stop_token stop = read.call.stop;
   return ask<model::Answer>(
       [this, until, query = std::move(query), read = std::move(read)](model::Backend& leader) {
         model::Read sent = read;
@@ -63,7 +64,7 @@ Async<model::Answer> LeaderRoute::query(model::Query query, model::Read read, st
               return answer;
             });
       },
-      hold, blocks);
+      std::move(stop), hold, blocks);
 }
 
 Status LeaderRoute::no_leader() const {

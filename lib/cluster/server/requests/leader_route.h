@@ -7,6 +7,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -44,14 +45,16 @@ class LeaderRoute {
 
   /// Asks whoever leads. `question` may be called several times, always with somebody else or after a while.
   /// `hold` replaces the usual time to wait for a leader. `blocks`: it may stay with a leader for long.
+  /// After a request on `stop` it is not asked again: a cancelled write may have been committed.
   template <class T>
-  Async<T> ask(std::function<Async<T>(model::Backend& leader)> question, std::optional<Duration> hold = {},
-               bool blocks = false) {
+  Async<T> ask(std::function<Async<T>(model::Backend& leader)> question, std::stop_token stop = {},
+               std::optional<Duration> hold = {}, bool blocks = false) {
     if (!dial_) return model::no_leader();
-    return Async<T>::pending([this, hold, blocks,
+    return Async<T>::pending([this, hold, blocks, stop = std::move(stop),
                               question = std::move(question)](typename Async<T>::Callback done) mutable {
       const Duration due = env_.clock().monotonic() + hold.value_or(hold_timeout_);
-      attempt(std::make_shared<Question<T>>(Question<T>{std::move(question), std::move(done), due, blocks}));
+      attempt(std::make_shared<Question<T>>(
+          Question<T>{std::move(question), std::move(done), std::move(stop), due, blocks}));
     });
   }
 
@@ -70,6 +73,7 @@ class LeaderRoute {
   struct Question {
     std::function<Async<T>(model::Backend&)> ask;
     typename Async<T>::Callback done;
+    std::stop_token stop;
     Duration due;
     bool blocks = false;
     // Of the current attempt; kept here so that its callback needs no allocation.
@@ -84,6 +88,7 @@ class LeaderRoute {
 
   template <class T>
   void attempt(std::shared_ptr<Question<T>> question) {
+    if (question->stop.stop_requested()) return question->done(cancelled());
     if (leader_ == nullptr) return wait(std::move(question), {});
     const bool elsewhere = leader_ != &self_;
     question->asked = env_.clock().monotonic();
@@ -100,6 +105,7 @@ class LeaderRoute {
       if (question->blocks && now - question->asked > std::max<Duration>(hold_timeout_ / 2, kMinBlockedTime))
         question->due = now + hold_timeout_;
       if (!refused) return question->done(std::move(result));
+      if (question->stop.stop_requested()) return question->done(cancelled());
       if (now >= question->due)
         return question->done(code == Code::kCancelled ? no_leader() : result.status());
       wait(std::move(question), result.status());
@@ -117,6 +123,7 @@ class LeaderRoute {
   }
   void hold(Duration due, bool refused, UniqueFunction<void(bool in_vain)> go);
   Status no_leader() const;
+  static Status cancelled() { return {Code::kCancelled, "the call was cancelled"}; }
   void go_on(bool all);
   void arm(Duration next);
 
