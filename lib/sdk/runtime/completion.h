@@ -66,7 +66,8 @@ class Completion {
     const std::shared_ptr<State> state = std::exchange(state_, nullptr);
     state->release();
     // The backend has seen the stop first, but its kCancelled does not mean that a write was not sent.
-    if (result.status().code() == Code::kCancelled && state->source.stop_requested())
+    if (result.status().code() == Code::kCancelled &&
+        (state->source.stop_requested() || state->caller.stop_requested()))
       return state->finish(state->stopped());
     state->finish(std::move(result));
   }
@@ -100,6 +101,7 @@ class Completion {
     if (state->counted) count_writes(*state->core, 1);
     state->source = std::move(stop);
     state->stop.emplace(state->source.get_token(), GiveUp{state, &env});
+    state->caller = call.stop;
     if (call.stop.stop_possible()) state->forward.emplace(call.stop, Forward{state->source});
     const bool timed = call.timeout > Duration::zero();
     if (timed && !state->write) start_timer(state, env, call.timeout);
@@ -231,6 +233,7 @@ class Completion {
     std::size_t charged = 0;
     Duration waited{};
     bool begun = false, entered = false, write = false, counted = false;
+    std::stop_token caller;  // is requested before `source`
     std::stop_source source{std::nostopstate};
     std::optional<std::stop_callback<GiveUp>> stop;
     std::optional<std::stop_callback<Forward>> forward;
