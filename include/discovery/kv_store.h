@@ -85,9 +85,10 @@ using KvOperation = std::variant<Put, Erase, Require>;
 /// kCancelled.
 ///
 /// Threads: safe. Never blocks. Every call can fail with kInvalidArgument (such as an empty key),
-/// kResourceExhausted (the value is too large), kCancelled, kPermissionDenied or kUnavailable (no leader, or
-/// no connection). A read that exceeds Call::timeout fails with kDeadlineExceeded. A write that fails with
-/// kUnknownOutcome may still commit, so read before retrying it.
+/// kResourceExhausted (the value is too large), kCancelled, kPermissionDenied, kUnavailable (no leader, or
+/// no connection) or kNotLeader (the leader was deposed; nothing was changed). A read that exceeds
+/// Call::timeout fails with kDeadlineExceeded. A write that fails with kUnknownOutcome may still commit, so
+/// read before retrying it.
 class DISCOVERY_EXPORT KVStore {
  public:
   /// Reads a key. The result is empty if the key does not exist.
