@@ -92,7 +92,7 @@ TEST_CASE("reads of the agent API wait for a restarted server and for a new lead
     }
   }
   REQUIRE(fleet.eventually([&] { return answers.size() == sent; }, 10s));
-  answers.erase(std::ranges::unique(answers).begin(), answers.end());
+  answers.erase(std::unique(answers.begin(), answers.end()), answers.end());
   CHECK_THAT(answers.front(), StartsWith(R"(200 {"a":)"));
   CHECK(answers == std::vector{answers.front()});
 }
