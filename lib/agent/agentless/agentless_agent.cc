@@ -120,7 +120,7 @@ Async<T> AgentlessAgent::read(const Call& call, std::function<Async<T>(const Rea
     if (life.expired()) return base::agent_stopped();
     return look({parts_.server.store().snapshot(), std::move(who), parts_.conceal});
   };
-  return base::and_then<T>(parts_.server.catch_up(),
+  return base::and_then<T>(parts_.server.catch_up(call.stop),
                            [this, life = lifetime_.token(), token = call.token,
                             next = std::move(as_caller)](Unit) mutable -> Async<T> {
                              if (life.expired()) return base::agent_stopped();

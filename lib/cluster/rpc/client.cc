@@ -19,6 +19,7 @@
 #include "lib/foundation/base/backoff.h"
 #include "lib/foundation/base/deadline.h"
 #include "lib/foundation/base/reason.h"
+#include "lib/foundation/base/stopped.h"
 #include "lib/foundation/codec/msgpack.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/loop_tasks.h"
@@ -191,9 +192,8 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
     if (how.stop.stop_possible()) {
       calling.stop.emplace(how.stop, [weak = weak_from_this(), env = &env_, number] {
         env->post([weak, number] {
-          const auto self = weak.lock();
-          if (self && self->calls_.contains(number))
-            self->finish(number, {Status(Code::kCancelled, "the call was cancelled")});
+          if (const auto self = weak.lock(); self && self->calls_.contains(number))
+            self->finish(number, {base::call_cancelled(), self->calls_.at(number).ticket != nullptr});
         });
       });
     }
@@ -453,9 +453,8 @@ class Client::Impl : public std::enable_shared_from_this<Impl> {
       return base::reworded(ending.has_code ? failure : model::parse_failure(failure.message(), writes),
                             std::string(prefix) + failure.message());
     }
-    if (writes && ending.sent && failure.code() != Code::kCancelled)
-      return {Code::kUnknownOutcome, std::string(model::kRelayedFailure) + failure.message()};
-    return failure;
+    if (!writes || !ending.sent) return failure;
+    return {Code::kUnknownOutcome, std::string(model::kRelayedFailure) + failure.message()};
   }
 
  private:

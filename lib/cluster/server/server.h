@@ -4,6 +4,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <string_view>
 
@@ -123,7 +124,7 @@ class Server final : public model::Backend, private ReplicatedLog::Consumer {
   /// Null for a server that is alone.
   Neighbours* neighbours() const noexcept { return options_.neighbours; }
   /// Completes once store() has every write that was committed before. Waits for a leader. kUnavailable.
-  Async<Unit> catch_up();
+  Async<Unit> catch_up(std::stop_token stop = {});
   /// Logs a valid command, which is neither authorized nor forwarded.
   Async<model::Outcome> propose(const model::Command& command, const Call& call);
   /// See PublishedState::caught_up.

@@ -112,18 +112,20 @@ Async<model::SavedState> Server::save_state(const Call& call, bool stale) {
   return base::and_then<model::SavedState>(log_->read_barrier(), [this](Unit) { return archive_state(); });
 }
 
-Async<Unit> Server::catch_up() {
+Async<Unit> Server::catch_up(std::stop_token stop) {
   if (stopping_) return stopped();
   if (may_answer(Consistency::kDefault)) return Unit();
   if (!read_rounds_) return log_->read_barrier();
   const Duration due = env_.clock().monotonic() + options_.hold_timeout;
-  return route_.ask<Unit>([this, due](model::Backend& /*leader*/) -> Async<Unit> {
-    constexpr Duration kMinTimeout = std::chrono::seconds(1);
-    if (stopping_) return stopped();
-    if (!leader_ && !read_rounds_->leader_serves_read_index())
-      return Status(Code::kNotLeader, "the leader has not reported a feature level");
-    return options_.raft_log->read_barrier_within(std::max(due - env_.clock().monotonic(), kMinTimeout));
-  });
+  return route_.ask<Unit>(
+      [this, due](model::Backend& /*leader*/) -> Async<Unit> {
+        constexpr Duration kMinTimeout = std::chrono::seconds(1);
+        if (stopping_) return stopped();
+        if (!leader_ && !read_rounds_->leader_serves_read_index())
+          return Status(Code::kNotLeader, "the leader has not reported a feature level");
+        return options_.raft_log->read_barrier_within(std::max(due - env_.clock().monotonic(), kMinTimeout));
+      },
+      std::move(stop));
 }
 
 model::ServerView Server::view() {

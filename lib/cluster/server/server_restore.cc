@@ -80,11 +80,13 @@ Async<state::LeftOut> Server::restore_state(model::IncomingArchive archive, cons
 /// Waits like a write for members that have yet to report their feature level.
 Async<Unit> Server::await_feature_levels(const FeatureUse& use) {
   if (use.level == 0 || !autopilot_ || autopilot_->unpolled_server() == nullptr) return Unit();
-  return route_.ask<Unit>([this, use](model::Backend& /*leader*/) -> Async<Unit> {
-    const model::ClusterServer* const server = leader_ ? autopilot_->unpolled_server() : nullptr;
-    if (server == nullptr) return Unit();
-    return Status(Code::kNotLeader, missing_level_message(use, server->address));
-  });
+  return route_.ask<Unit>(
+      [this, use](model::Backend& /*leader*/) -> Async<Unit> {
+        const model::ClusterServer* const server = leader_ ? autopilot_->unpolled_server() : nullptr;
+        if (server == nullptr) return Unit();
+        return Status(Code::kNotLeader, missing_level_message(use, server->address));
+      },
+      /*stop=*/{});
 }
 
 Async<state::LeftOut> Server::restore_archive(const base::Blob& archive) {

@@ -27,8 +27,7 @@ TEST_CASE("One caller does not overload servers whose leader keeps changing", "[
   CHECK(unanswered > 0);
 }
 
-TEST_CASE("Callers below the limit do not overload servers whose leader keeps changing",
-          "[node][forwarding]") {
+TEST_CASE("A hundred callers do not overload servers whose leader keeps changing", "[node][forwarding]") {
   Fleet fleet(GENERATE(1U, 2U));
   fleet.await_leader();
   fleet.world.set_link({.min_delay = 170ms, .max_delay = 280ms});
@@ -68,7 +67,7 @@ TEST_CASE("A cancelled write is not repeated under the next leader", "[node][for
     REQUIRE(fleet.put(follower, "a", "new").ok());
     caller.request_stop();
     fleet.world.run_for(20s);
-    CHECK(write->value().status().code() == Code::kCancelled);
+    CHECK(write->value().status().code() == Code::kUnknownOutcome);
     CHECK(fleet.get(follower, "a") == "new");
   }
   CHECK(own_terms > 0);

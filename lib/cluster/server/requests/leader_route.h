@@ -17,6 +17,7 @@
 #include <discovery/status.h>
 
 #include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/base/stopped.h"
 #include "lib/foundation/env/env.h"
 #include "lib/model/backend.h"
 #include "lib/model/errors.h"
@@ -45,9 +46,9 @@ class LeaderRoute {
 
   /// Asks whoever leads. `question` may be called several times, always with somebody else or after a while.
   /// `hold` replaces the usual time to wait for a leader. `blocks`: it may stay with a leader for long.
-  /// After a request on `stop` it is not asked again: a cancelled write may have been committed.
+  /// No attempt starts once a stop is requested.
   template <class T>
-  Async<T> ask(std::function<Async<T>(model::Backend& leader)> question, std::stop_token stop = {},
+  Async<T> ask(std::function<Async<T>(model::Backend& leader)> question, std::stop_token stop,
                std::optional<Duration> hold = {}, bool blocks = false) {
     if (!dial_) return model::no_leader();
     return Async<T>::pending([this, hold, blocks, stop = std::move(stop),
@@ -88,7 +89,7 @@ class LeaderRoute {
 
   template <class T>
   void attempt(std::shared_ptr<Question<T>> question) {
-    if (question->stop.stop_requested()) return question->done(cancelled());
+    if (question->stop.stop_requested()) return question->done(base::call_cancelled());
     if (leader_ == nullptr) return wait(std::move(question), {});
     const bool elsewhere = leader_ != &self_;
     question->asked = env_.clock().monotonic();
@@ -105,7 +106,7 @@ class LeaderRoute {
       if (question->blocks && now - question->asked > std::max<Duration>(hold_timeout_ / 2, kMinBlockedTime))
         question->due = now + hold_timeout_;
       if (!refused) return question->done(std::move(result));
-      if (question->stop.stop_requested()) return question->done(cancelled());
+      if (question->stop.stop_requested()) return question->done(base::call_cancelled());
       if (now >= question->due)
         return question->done(code == Code::kCancelled ? no_leader() : result.status());
       wait(std::move(question), result.status());
@@ -123,7 +124,6 @@ class LeaderRoute {
   }
   void hold(Duration due, bool refused, UniqueFunction<void(bool in_vain)> go);
   Status no_leader() const;
-  static Status cancelled() { return {Code::kCancelled, "the call was cancelled"}; }
   void go_on(bool all);
   void arm(Duration next);
 
