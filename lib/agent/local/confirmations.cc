@@ -42,7 +42,7 @@ void Confirmations::await(std::vector<std::string> ids, AntiEntropy::Scope scope
 }
 
 std::optional<Status> Confirmations::result_for(const Waiter& waiter) const {
-  if (waiter.stop.stop_requested()) return Status(Code::kCancelled, "the call was cancelled");
+  if (waiter.stop.stop_requested()) return base::call_cancelled();
   bool pending = false, in_flight = false;
   Status cause;
   for (const std::string& id : waiter.ids) {

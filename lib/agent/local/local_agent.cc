@@ -474,7 +474,7 @@ void NodeAgent::wait_for_service(std::string id, std::string hash, Duration wait
   // The stop may come on any thread, and inside this very call.
   waiter.stop.emplace(std::move(stop), [this, key, env = &env_, life = lifetime_.token()] {
     env->post([this, key, life] {
-      if (!life.expired()) answer(key, {Code::kCancelled, "the call was cancelled"});
+      if (!life.expired()) answer(key, base::call_cancelled());
     });
   });
 }

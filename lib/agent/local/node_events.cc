@@ -7,6 +7,7 @@
 
 #include "lib/agent/local/event_codec.h"
 #include "lib/foundation/base/and_then.h"
+#include "lib/foundation/base/stopped.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/loop_tasks.h"
 #include "lib/foundation/env/random.h"
@@ -231,7 +232,7 @@ void NodeEvents::wait(model::EventRead read, std::stop_token stop, Async<UserEve
   // The stop may come on any thread, and inside this very call.
   waiter.stop.emplace(std::move(stop), [this, number, env = &parts_.env, life = lifetime_.token()] {
     env->post([this, number, life] {
-      if (!life.expired()) answer(number, {Code::kCancelled, "the call was cancelled"});
+      if (!life.expired()) answer(number, base::call_cancelled());
     });
   });
 }

@@ -7,6 +7,7 @@
 #include "lib/agent/remote/connections.h"
 #include "lib/foundation/base/backoff.h"
 #include "lib/foundation/base/lifetime.h"
+#include "lib/foundation/base/stopped.h"
 
 namespace discovery::remote {
 namespace {
@@ -115,7 +116,7 @@ void Link::cancel(std::uint64_t id) {
   const auto found = calls_.find(id);
   if (found == calls_.end()) return;
   const bool sent = found->second->ticket->sent();
-  finish(id, {Status(Code::kCancelled, "the call was cancelled"), sent});
+  finish(id, {base::call_cancelled(), sent});
 }
 
 Duration Link::retry_delay(std::uint32_t failures) {

@@ -5,6 +5,8 @@
 #include <stop_token>
 #include <utility>
 
+#include "lib/foundation/base/stopped.h"
+
 namespace discovery::remote {
 
 class StreamWaits::Wait final : private Subscription::Observer {
@@ -18,7 +20,7 @@ class StreamWaits::Wait final : private Subscription::Observer {
         timer_(owner.env_.make_timer()),
         on_stop_(read.call.stop, [&owner, &env = owner.env_, id, alive = owner.lifetime_.token()] {
           env.post([&owner, id, alive] {
-            if (!alive.expired()) owner.finish(id, Status(Code::kCancelled, "the call was cancelled"));
+            if (!alive.expired()) owner.finish(id, base::call_cancelled());
           });
         }) {
     const Duration timeout = read.call.timeout;

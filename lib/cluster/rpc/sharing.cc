@@ -9,6 +9,7 @@
 #include "lib/cluster/rpc/methods.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/base/retry.h"
+#include "lib/foundation/base/stopped.h"
 #include "lib/foundation/env/loop_tasks.h"
 #include "lib/model/catalog/prepared_query.h"
 #include "lib/model/staleness.h"
@@ -362,7 +363,7 @@ void SharedWaits::give_up(std::uint64_t number) {
   Flight& flight = *waiter.mapped().flight;
   flight.waiters.erase(number);
   if (flight.waiters.empty()) abandon(flight);
-  waiter.mapped().done(Status(Code::kCancelled, "the call was cancelled"));
+  waiter.mapped().done(base::call_cancelled());
 }
 
 void SharedWaits::abandon(Flight& flight) {

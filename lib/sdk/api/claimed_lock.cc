@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "lib/foundation/base/stopped.h"
 #include "lib/sdk/api/direct_backend.h"
 #include "lib/sdk/api/held_lock.h"
 
@@ -27,7 +28,7 @@ class ClaimRun final : public Attached, public std::enable_shared_from_this<Clai
     self_ = shared_from_this();
     core().add(*this);
     done_->on_given_up([weak = weak_from_this()] {
-      if (const auto self = weak.lock()) self->stop({Code::kCancelled, "the call was cancelled"}, Undo::kYes);
+      if (const auto self = weak.lock()) self->stop(base::call_cancelled(), Undo::kYes);
     });
     // The backend frees the locks of a session that ends.
     session_lost_.emplace(session_->state()->lost(), [lost = lost_, agent = session_->state()->core(),

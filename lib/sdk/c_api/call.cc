@@ -2,6 +2,8 @@
 
 #include <chrono>
 
+#include "lib/foundation/base/stopped.h"
+
 namespace discovery::c_api {
 
 Call begin_call(const discovery_call* call) {
@@ -24,7 +26,7 @@ Status Signal::wait(const Call& call) {
   if (call.timeout == Duration::zero() ? changed_.wait(lock, call.stop, is_set)
                                        : changed_.wait_for(lock, call.stop, call.timeout, is_set))
     return {};
-  if (call.stop.stop_requested()) return {Code::kCancelled, "the call was cancelled"};
+  if (call.stop.stop_requested()) return base::call_cancelled();
   return {Code::kDeadlineExceeded, "deadline exceeded"};
 }
 

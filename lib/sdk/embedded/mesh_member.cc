@@ -4,6 +4,7 @@
 
 #include "lib/agent/proxycfg/authorize.h"
 #include "lib/foundation/base/go_time.h"
+#include "lib/foundation/base/stopped.h"
 #include "lib/frontend/proxy/remote_watch.h"
 #include "lib/frontend/proxy/routes.h"
 #include "lib/model/mesh/authority.h"
@@ -68,7 +69,7 @@ void MeshMember::join(const std::shared_ptr<MeshMember>& member, Completion<Mesh
   const node::Parts& parts = self.core_->parts();
   self.self_ = member;
   self.core_->add(self);
-  done.on_given_up([&self] { self.stop({Code::kCancelled, "the call was cancelled"}); });
+  done.on_given_up([&self] { self.stop(base::call_cancelled()); });
   self.joining_.emplace(std::move(done));
   constexpr Duration kDefaultTimeout = std::chrono::seconds(30);
   self.deadline_ = parts.env->make_timer();

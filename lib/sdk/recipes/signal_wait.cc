@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "lib/foundation/base/stopped.h"
 #include "lib/sdk/runtime/host_callback.h"
 #include "lib/sdk/runtime/simulator.h"
 
@@ -19,8 +20,7 @@ struct SignalWaiter {
     void operator()() const {
       if (waiter->woken.exchange(true)) return;
       const std::shared_ptr<SignalWaiter> self = std::move(waiter->self);
-      const Result<Unit> outcome =
-          cancelled ? Result<Unit>(Status(Code::kCancelled, "the call was cancelled")) : self->result();
+      const Result<Unit> outcome = cancelled ? Result<Unit>(base::call_cancelled()) : self->result();
       if (self->done.allows_any_thread()) return self->done(outcome);
       api::post_callback(*std::exchange(self->executor, nullptr), [self, outcome] { self->done(outcome); });
     }

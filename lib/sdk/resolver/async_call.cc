@@ -8,6 +8,7 @@
 
 #include <discovery/resolver.h>
 
+#include "lib/foundation/base/stopped.h"
 #include "lib/foundation/base/thrown.h"
 #include "lib/sdk/resolver/call_state.h"
 
@@ -215,8 +216,7 @@ struct Resolver::AsyncCall : std::enable_shared_from_this<AsyncCall> {
   void send(Started& started, const std::stop_token& stop, bool is_last) {
     const auto self = shared_from_this();
     Status failure = state.start(started);
-    if (owner->options.observer && stop.stop_requested())
-      failure = {Code::kCancelled, "the call was cancelled"};
+    if (owner->options.observer && stop.stop_requested()) failure = base::call_cancelled();
     started.skipped = !failure.ok();
     try {
       if (failure.ok()) {

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "lib/foundation/base/stopped.h"
+
 namespace discovery::resolver {
 
 CallState::CallState(detail::ResolverState& resolver, const Routing& routing,
@@ -19,7 +21,7 @@ CallState::CallState(detail::ResolverState& resolver, const Routing& routing,
 
 Status CallState::next(OpenAttempt& open, Duration pause) {
   if (!invalid_.ok()) return invalid_;
-  if (stopped()) return {Code::kCancelled, "the call was cancelled"};
+  if (stopped()) return base::call_cancelled();
   const Duration start = resolver_.now() + pause;
   // A call that has made an attempt returns that attempt's result instead of these errors.
   if (!plan_.allows_attempt(history_.count, start))
@@ -86,7 +88,7 @@ void CallState::observe_start(OpenAttempt& open) const noexcept {
 
 Status CallState::start(OpenAttempt& open) const noexcept {
   if (!resolver_.options.observer) return {};
-  if (stopped()) return {Code::kCancelled, "the call was cancelled"};
+  if (stopped()) return base::call_cancelled();
   open.picked.began = std::max(open.picked.began, resolver_.now());
   limit(open);
   if (!plan_.expired(open.picked.began)) return {};

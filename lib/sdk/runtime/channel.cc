@@ -13,6 +13,7 @@
 #include "lib/foundation/base/exiting.h"
 #include "lib/foundation/base/fork_mark.h"
 #include "lib/foundation/base/intrusive_list.h"
+#include "lib/foundation/base/stopped.h"
 #include "lib/sdk/runtime/host_callback.h"
 #include "lib/sdk/runtime/simulator.h"
 
@@ -21,8 +22,6 @@ namespace discovery::inline v0::detail {
 namespace {
 
 constexpr std::uint64_t kIdle = ~std::uint64_t{0};
-
-Status wait_cancelled() { return {Code::kCancelled, "the call was cancelled"}; }
 
 const Status& parents() {
   static const Status status(Code::kCancelled,
@@ -323,12 +322,12 @@ void Channel::cancel_stopped() {
   }
   // The executor's thread may be waiting for the thread that waits here.
   for (Next& done : *stopped) {
-    if (done.allows_any_thread()) std::exchange(done, nullptr)(wait_cancelled());
+    if (done.allows_any_thread()) std::exchange(done, nullptr)(base::call_cancelled());
   }
   std::erase_if(*stopped, [](const Next& done) { return !done; });
   if (stopped->empty()) return;
   api::post_callback(*impl_->executor, [stopped] {
-    for (Next& done : *stopped) done(wait_cancelled());
+    for (Next& done : *stopped) done(base::call_cancelled());
   });
 }
 
@@ -339,7 +338,7 @@ void Channel::first(Next done, const std::stop_token& stop) {
   std::unique_lock lock(impl_->mutex);
   std::optional<Result<Delivery>> answer;
   if (stop.stop_requested()) {
-    answer = wait_cancelled();
+    answer = base::call_cancelled();
   } else if (impl_->newest) {
     answer = Delivery{impl_->newest, nullptr};
   } else if (impl_->cancelled) {
@@ -372,7 +371,7 @@ void Channel::next(Next done, const std::stop_token& stop) {
   std::unique_lock lock(impl_->mutex);
   Status refusal;
   if (stop.stop_requested()) {
-    refusal = wait_cancelled();
+    refusal = base::call_cancelled();
   } else if (impl_->cancelled) {
     refusal = Status(Code::kCancelled, "the watch has ended");
   } else if (impl_->closed) {

@@ -17,6 +17,7 @@
 
 #include "lib/agent/stack/stack.h"
 #include "lib/foundation/base/fork_mark.h"
+#include "lib/foundation/base/stopped.h"
 #include "lib/foundation/env/env.h"
 #include "lib/foundation/env/loop_tasks.h"
 #include "lib/sdk/runtime/call_budget.h"
@@ -106,8 +107,7 @@ class LoopCore : public std::enable_shared_from_this<LoopCore> {
     auto begin = [core = shared_from_this(), call, kind, stop, cost, may_queue,
                   work = std::move(work)](typename Async<T>::Callback done) mutable {
       const SimulatedWait wait(done);
-      if (call.stop.stop_requested() || stop.stop_requested())
-        return done(Status(Code::kCancelled, "the call was cancelled"));
+      if (call.stop.stop_requested() || stop.stop_requested()) return done(base::call_cancelled());
       Completion<T> completion(core->host_, core, std::move(done));
       CallGate* const gate = (kind == CallKind::kRead ? core->read_gate_ : core->write_gate_).get();
       if (cost > 0 && core->budget_ && !completion.charge(*core->budget_, cost, may_queue ? gate : nullptr) &&

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "lib/agent/health/passive_checks.h"
+#include "lib/foundation/base/stopped.h"
 #include "lib/foundation/base/strings.h"
 #include "lib/foundation/filter/pattern.h"
 #include "lib/model/catalog/validation.h"
@@ -116,7 +117,7 @@ Result<std::string> Registrations::own_address() const {
 
 void Registrations::publish_next(std::uint64_t number) {
   Batch& batch = batches_.at(number);
-  if (batch.stop.stop_requested()) return finish(number, {Code::kCancelled, "the call was cancelled"});
+  if (batch.stop.stop_requested()) return finish(number, base::call_cancelled());
   if (batch.published == batch.services.size()) return finish(number, {});
   const Duration left = std::max(batch.deadline - host_.env.clock().monotonic(), Duration::zero());
   if (client_.member_address().empty()) {
