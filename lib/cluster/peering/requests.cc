@@ -30,7 +30,7 @@ Status name_taken(const std::string& name, const std::string& why) {
   return invalid_argument("cannot create peering with name: " + base::go_quote(name) + "; " + why);
 }
 
-Status leadership_lost() { return {Code::kCancelled, "leadership was lost during the request"}; }
+Status leadership_lost() { return {Code::kUnknownOutcome, "leadership was lost during the request"}; }
 
 }  // namespace
 

@@ -18,7 +18,7 @@ SecretExchange::SecretExchange(env::Env& env, model::Peering peering, model::Nam
 }
 
 SecretExchange::~SecretExchange() {
-  finish(Status(Code::kCancelled, "leadership was lost while the peering was being established"));
+  finish(Status(Code::kUnknownOutcome, "leadership was lost while the peering was being established"));
 }
 
 void SecretExchange::attempt() {

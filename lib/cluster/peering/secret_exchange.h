@@ -17,8 +17,8 @@ class SecretExchange final : private grpc::ClientHandler {
   static constexpr Duration kRetryFor = std::chrono::seconds(3);
   /// No attempt starts later.
   static constexpr Duration kTimeout = std::chrono::seconds(15);
-  /// kPermissionDenied: the secret is wrong or used; kInternal: the peer was not reached; kCancelled: this
-  /// was destroyed.
+  /// kPermissionDenied: the secret is wrong or used; kInternal: the peer was not reached; kUnknownOutcome:
+  /// this was destroyed, and the peer may have consumed the secret.
   using Done = UniqueFunction<void(Result<std::string>)>;
 
   /// Only `gateways` are tried for the first kRetryFor, while they learn the route to the peer.

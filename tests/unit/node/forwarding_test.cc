@@ -2,12 +2,15 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <stop_token>
 #include <vector>
 
 #include <catch2/catch.hpp>
 
+#include "lib/model/mesh/peering.h"
 #include "tests/unit/node/fleet.h"
+#include "tests/unit/node/sites.h"
 
 namespace discovery::node {
 namespace {
@@ -71,6 +74,29 @@ TEST_CASE("A cancelled write is not repeated under the next leader", "[node][for
     CHECK(fleet.get(follower, "a") == "new");
   }
   CHECK(own_terms > 0);
+}
+
+TEST_CASE("A peering whose leader changes during the secret exchange has an unknown outcome",
+          "[node][forwarding]") {
+  Sites sites(3, false, 1, /*federated=*/false);
+  model::PeeringChange change;
+  change.verb = model::PeeringVerb::kGenerateToken;
+  change.peering.name = "other";
+  const auto token =
+      sites.apply(sites.hub, model::PeeringCommand{std::make_shared<model::PeeringChange>(change)});
+  REQUIRE(token.ok());
+  change.verb = model::PeeringVerb::kEstablish;
+  change.token = token->id.str();
+  sites.world.pause(sites.machine(sites.hub), 10s);
+  const std::size_t leader = sites.leader_of(0).value();
+  const std::size_t asked = (leader + GENERATE(0U, 1U)) % 3;
+  const auto established = Fleet::begin(
+      sites.backend(asked).apply(model::PeeringCommand{std::make_shared<model::PeeringChange>(change)}, {}));
+  sites.world.run_for(1s);
+  REQUIRE(sites.wait_for(sites.agent(leader).control().transfer_leadership({}, {})).ok());
+  REQUIRE(sites.eventually([&] { return established->has_value(); }));
+  CAPTURE(asked, leader, established->value().status().message());
+  CHECK(established->value().status().code() == Code::kUnknownOutcome);
 }
 
 TEST_CASE("A cut-off server fails reads for want of a leader", "[node][forwarding]") {
