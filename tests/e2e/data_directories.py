@@ -19,7 +19,7 @@ import time
 from pathlib import Path
 
 from harness.agent import DAEMON
-from harness.check import Run, expect, step
+from harness.check import Run, expect, step, until
 from harness.cluster import SERVERS, agent_flags, call, cluster_ids, healthy_leader, own_keys, run_scenarios, wait_for
 from harness.process import Process
 from harness.process import run as command
@@ -292,8 +292,9 @@ def recovery_beside_cluster():
 def abandoned_recovery(as_replica=False):
     *others, recovered = servers = cluster()
     if as_replica:
-        command(DAEMON, "operator", "autopilot", "set-config", f"-http-addr={SERVERS[0]}:8500", "-server-stabilization-time=1h")
-        others, recovered = servers[:2], Server(OTHER)  # it stays a non-voter
+        # No follower is healthy with this threshold, so none is promoted. A new leader would skip a stabilization time.
+        command(DAEMON, "operator", "autopilot", "set-config", f"-http-addr={SERVERS[0]}:8500", "-last-contact-threshold=-1h")
+        others, recovered = servers[:2], Server(OTHER)
         servers.append(recovered)
         wait_for("the replica's state", lambda: others[0].put("replica") or own_keys(OTHER, "replica"))
     start_client(CLIENT, SERVERS)
@@ -302,7 +303,7 @@ def abandoned_recovery(as_replica=False):
         server.kill()
     with step("a client agent does not follow a recovery that has had no leader"):
         recovered.recover(others[0], as_replica=as_replica)
-        wait_for("the failures", lambda: live_members(CLIENT) == {CLIENT, recovered.address}, 60)
+        until("the failures", lambda: recovered.require_running() or live_members(CLIENT), {CLIENT, recovered.address}, 60)
         for server in others:
             Server(server.address, join=(*SERVERS, CLIENT))
         wait_for("a write", lambda: call(CLIENT, "kv/data/later", 1), 60)

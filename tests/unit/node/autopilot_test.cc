@@ -108,6 +108,17 @@ TEST_CASE("a dead server is removed once its replacement votes", "[node][autopil
   CHECK(fleet.find(leader, "consul").size() == std::string_view("s1 s2 s4 ").size());
 }
 
+TEST_CASE("only a new leader promotes a server before the stabilization time", "[node][autopilot]") {
+  const bool new_leader = GENERATE(false, true);
+  Piloted fleet(4, 3, [](agent::Config& config) { config.autopilot.server_stabilization_time = 1min; });
+  if (!new_leader) fleet.world.run_for(1min);
+  fleet.add("s4", [](agent::Config& config) { config.server = true; });
+  fleet.world.run_for(30s);
+  CHECK(fleet.voters(fleet.order[0]) == (new_leader ? 4 : 3));
+  fleet.world.run_for(1min);
+  CHECK(fleet.voters(fleet.order[0]) == 4);
+}
+
 TEST_CASE("a server that was removed while down is ready only when it votes again", "[node][autopilot]") {
   Piloted fleet(GENERATE(1U, 2U, 3U), 5, [](agent::Config& config) { config.bootstrap_expect = 3; });
   const std::size_t leader = fleet.order[0];
