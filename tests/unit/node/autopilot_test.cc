@@ -108,13 +108,15 @@ TEST_CASE("a dead server is removed once its replacement votes", "[node][autopil
   CHECK(fleet.find(leader, "consul").size() == std::string_view("s1 s2 s4 ").size());
 }
 
-TEST_CASE("only a new leader promotes a server before the stabilization time", "[node][autopilot]") {
-  const bool new_leader = GENERATE(false, true);
+TEST_CASE("only a recently started leader promotes a server before the stabilization time",
+          "[node][autopilot]") {
+  const bool recently_started = GENERATE(false, true);
   Piloted fleet(4, 3, [](agent::Config& config) { config.autopilot.server_stabilization_time = 1min; });
-  if (!new_leader) fleet.world.run_for(1min);
+  if (!recently_started) fleet.world.run_for(1min);
+  REQUIRE(fleet.wait_for(fleet.agent(fleet.order[0]).control().transfer_leadership({}, {})).ok());
   fleet.add("s4", [](agent::Config& config) { config.server = true; });
   fleet.world.run_for(30s);
-  CHECK(fleet.voters(fleet.order[0]) == (new_leader ? 4 : 3));
+  CHECK(fleet.voters(fleet.order[0]) == (recently_started ? 4 : 3));
   fleet.world.run_for(1min);
   CHECK(fleet.voters(fleet.order[0]) == 4);
 }
