@@ -32,6 +32,19 @@ Status name_taken(const std::string& name, const std::string& why) {
 
 Status leadership_lost() { return {Code::kUnknownOutcome, "leadership was lost during the request"}; }
 
+/// Once the peer has consumed the token, no failure is a refusal that a caller or follower may retry.
+Async<model::Outcome> with_token_consumed(Async<model::Outcome> write) {
+  return Async<model::Outcome>::pending([write = std::move(write)](auto done) mutable {
+    write.then([done = std::move(done)](Result<model::Outcome> result) mutable {
+      if (result.ok()) return done(std::move(result));
+      done(Status(
+          Code::kUnknownOutcome,
+          "the peer has consumed the token, so generate a new token unless the peering becomes active: " +
+              result.status().message()));
+    });
+  });
+}
+
 }  // namespace
 
 bool matches_secret(std::string_view stored, std::string_view presented) {
@@ -133,8 +146,8 @@ Async<model::Outcome> Requests::obtain_stream_secret(const model::Peering& peeri
                             dial_addresses(snapshot, datacenter, peering), secret, std::move(done));
   });
   return base::and_then<model::Outcome>(std::move(exchange), [this, peering](const std::string& granted) {
-    return write(peering_command(PeeringVerb::kWrite, peering,
-                                 SecretStep{SecretStep::Kind::kEstablish, peering.id, {}, granted}));
+    const SecretStep step{SecretStep::Kind::kEstablish, peering.id, {}, granted};
+    return with_token_consumed(write(peering_command(PeeringVerb::kWrite, peering, step)));
   });
 }
 

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <memory>
 #include <stop_token>
+#include <string>
 #include <vector>
 
 #include <catch2/catch.hpp>
@@ -87,16 +88,24 @@ TEST_CASE("A peering whose leader changes during the secret exchange has an unkn
   REQUIRE(token.ok());
   change.verb = model::PeeringVerb::kEstablish;
   change.token = token->id.str();
-  sites.world.pause(sites.machine(sites.hub), 10s);
+  const bool answers_during_transfer = GENERATE(false, true);
+  sites.world.pause(sites.machine(sites.hub), answers_during_transfer ? 1050ms : 10s);
   const std::size_t leader = sites.leader_of(0).value();
   const std::size_t asked = (leader + GENERATE(0U, 1U)) % 3;
   const auto established = Fleet::begin(
       sites.backend(asked).apply(model::PeeringCommand{std::make_shared<model::PeeringChange>(change)}, {}));
   sites.world.run_for(1s);
+  if (answers_during_transfer) {
+    for (const std::size_t follower : {(leader + 1) % 3, (leader + 2) % 3})
+      sites.world.pause(sites.machine(follower), 200ms);
+  }
   REQUIRE(sites.wait_for(sites.agent(leader).control().transfer_leadership({}, {})).ok());
   REQUIRE(sites.eventually([&] { return established->has_value(); }));
-  CAPTURE(asked, leader, established->value().status().message());
-  CHECK(established->value().status().code() == Code::kUnknownOutcome);
+  const Status status = established->value().status();
+  CAPTURE(answers_during_transfer, asked, leader, status.message());
+  CHECK(status.code() == Code::kUnknownOutcome);
+  CHECK_THAT(std::string(status.message()),
+             Catch::Contains(answers_during_transfer ? "generate a new token" : "leadership was lost"));
 }
 
 TEST_CASE("A cut-off server fails reads for want of a leader", "[node][forwarding]") {
