@@ -2,7 +2,8 @@
 
     tests/mesh/python bench/mesh.py --agent build/release/discoveryd --consul PATH [--only NAME]
 
-failover  time from failing a TTL check to the last request that Envoy sends to the instance; median of 12
+failover  time from failing a TTL check until Envoy avoids the instance; median of 12. It ends with the second response after
+          the instance's last one, because Envoy alternates between two instances. That is an upper bound
 streams   500 sidecars of 50 services, three upstreams each, one shared by all: the agent's memory per proxy, and its
           CPU time per health change of the shared upstream until every stream has it
 proxy     CPU time of two sidecars per round trip, per megabyte and per connection; median of 3
@@ -55,11 +56,14 @@ def failover(program: str) -> Figures:
         time.sleep(1.1)  # beyond Envoy's window for merging updates
         began = last = time.monotonic()
         threading.Thread(target=first.turn, args=["fail"]).start()
-        while time.monotonic() < last + 0.5:
+        avoided: list[float] = []
+        while len(avoided) < 2 or time.monotonic() < last + 0.5:
             if mesh.ask(web.to["api"]).outcome == "api-1":
-                last = time.monotonic()
-        delays.append(last - began)
-    return {"From a failed check to Envoy's last request, ms": statistics.median(delays) * 1000}
+                last, avoided = time.monotonic(), []
+            else:
+                avoided.append(time.monotonic())
+        delays.append(avoided[1] - began)
+    return {"From a failed check until Envoy avoids the instance, ms": statistics.median(delays) * 1000}
 
 
 async def follow(proxy_id: str, healthy: dict[str, int]) -> None:
