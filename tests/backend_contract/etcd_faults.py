@@ -12,7 +12,7 @@ from actor import Actor, addresses, values
 from contract import ONE, THREE, TWO
 from faults import Relay, WatchDroppingRelay, relays_behind_a_name
 from harness.check import eventually, expect, until
-from harness.process import environment, run
+from harness.process import cpu_seconds, environment, run
 from servers import Etcd, EtcdProxy, NarrowEtcd, make_certificate
 
 
@@ -413,10 +413,6 @@ def verifies_working_watches_in_few_requests(folder):
     expect("none is listed again, or verified twice at one revision", requests[0] < 30 and requests[1] < 10, seen=requests)
 
 
-def cpu_ticks(actor):
-    return sum(map(int, pathlib.Path(f"/proc/{actor.process.pid}/stat").read_text().split()[13:15]))
-
-
 def a_large_watch_combines_changes(folder):
     etcd = Etcd(folder)
     writer, watcher = Actor(etcd.url), Actor(etcd.url)
@@ -427,13 +423,13 @@ def a_large_watch_combines_changes(folder):
     writer("put", "mark", "start")
     until("the watches run", lambda: value_of(watcher, "mark"), "start")
     watcher.pause()
-    listing = cpu_ticks(watcher)
+    listing = cpu_seconds(watcher.process.pid)
     writer("begin_puts", "p/k", count=3000, size=1, timeout=120000)
     await_puts(writer)
     writer("put", "mark", "end")
     watcher.resume()
     until("the backlog ends", lambda: value_of(watcher, "mark"), "end")
-    backlog = cpu_ticks(watcher) - listing
+    backlog = cpu_seconds(watcher.process.pid) - listing
     expect("it costs about as much as a listing", backlog < 3 * listing, seen=(backlog, listing))
     until("the keys", lambda: len(watcher.view("all")["value"]), 23000)
 
