@@ -3,7 +3,7 @@
 
     tests/backend_contract/with_servers etcd bench/beside_etcd.py [--rounds 3] [--seconds 2] [DISCOVERYD...]
 
-Each system gets closed-loop load through its usual Go client: gRPC for etcd, HTTP for discoveryd. Each round has new clusters.
+Closed-loop load comes from etcd's Go client, and for discoveryd from Go's net/http. Each round has new clusters.
 CPU is the time of all three servers per operation. Ratios are medians of the rounds' ratios. The exit status is 1 if an operation
 takes more than a quarter of etcd's CPU time.
 """

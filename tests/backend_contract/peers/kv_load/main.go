@@ -1,4 +1,4 @@
-// Closed-loop key-value load through each system's usual Go client: etcd's over gRPC, or net/http for Consul's API.
+// Closed-loop key-value load through etcd's Go client over gRPC, or through net/http for Consul's API.
 //
 //	kv_load etcd|consul ADDRESS put|get|txn CLIENTS DURATION
 //
