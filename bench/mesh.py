@@ -3,7 +3,8 @@
     tests/mesh/python bench/mesh.py --agent build/release/discoveryd --consul PATH [--only NAME]
 
 failover  time from failing a TTL check until Envoy avoids the instance; median of 12. It ends with the second response after
-          the instance's last one, because Envoy alternates between two instances. That is an upper bound
+          the instance's last one, because Envoy alternates between two instances. That is an upper bound.
+          Changes are 1.1 s apart, since Envoy merges those within a second
 streams   500 sidecars of 50 services, three upstreams each, one shared by all: the agent's memory per proxy, and its
           CPU time per health change of the shared upstream until every stream has it
 proxy     CPU time of two sidecars per round trip, per megabyte and per connection; median of 3
@@ -58,7 +59,9 @@ def failover(program: str) -> Figures:
         threading.Thread(target=first.turn, args=["fail"]).start()
         avoided: list[float] = []
         while len(avoided) < 2 or time.monotonic() < last + 0.5:
-            if mesh.ask(web.to["api"]).outcome == "api-1":
+            outcome = mesh.ask(web.to["api"]).outcome
+            expect("a request reaches an instance", outcome in ("api-1", "api-2"), seen=outcome)
+            if outcome == "api-1":
                 last, avoided = time.monotonic(), []
             else:
                 avoided.append(time.monotonic())
