@@ -456,8 +456,8 @@ void Membership::change(const raft::Change& change) {
   });
 }
 
-/// Who is well for long enough may vote. A new leader cannot know for how long others are, and does not make
-/// them wait for that.
+/// Promotes a server that has been healthy for the stabilization time. A leader that has run for less than
+/// that cannot have observed it, and promotes any healthy server.
 std::optional<raft::Change> Membership::promotion() {
   const Duration wanted = parts_.autopilot.config().server_stabilization_time;
   const bool is_new = parts_.autopilot.running_for() < wanted;
