@@ -292,7 +292,8 @@ def recovery_beside_cluster():
 def abandoned_recovery(as_replica=False):
     *others, recovered = servers = cluster()
     if as_replica:
-        # No follower is healthy with this threshold, so none is promoted. A recently started leader would skip a stabilization time.
+        # No follower is healthy with this threshold, so none is promoted.
+        # A recently started leader would skip a stabilization time.
         command(DAEMON, "operator", "autopilot", "set-config", f"-http-addr={SERVERS[0]}:8500", "-last-contact-threshold=-1h")
         others, recovered = servers[:2], Server(OTHER)
         servers.append(recovered)
