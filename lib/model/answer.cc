@@ -78,11 +78,11 @@ SharedAnswer::SharedAnswer(Value value, Ledger ledger, bool filtered)
 void SharedAnswer::count(std::size_t bytes) const noexcept {
   if (!ledger_) return;
   counted_.fetch_add(bytes, std::memory_order_relaxed);
-  ledger_->fetch_add(bytes, std::memory_order_relaxed);
+  ledger_->add(bytes);
 }
 
 void SharedAnswer::leave_ledger() const noexcept {
-  if (ledger_) ledger_->fetch_sub(counted_.exchange(0), std::memory_order_relaxed);
+  if (ledger_) ledger_->remove(counted_.exchange(0));
 }
 
 SharedAnswer::Bytes SharedAnswer::find(Form form) const noexcept {

@@ -19,6 +19,14 @@ std::size_t value_bytes(const Value& value);
 /// How many rows a value has: entries of a list, instances of a node.
 std::size_t value_rows(const Value& value);
 
+/// Counts the memory of a set of answers, including their rendered forms. Threads: any.
+class AnswerLedger {
+ public:
+  virtual ~AnswerLedger() = default;
+  virtual void add(std::size_t bytes) noexcept = 0;
+  virtual void remove(std::size_t bytes) noexcept = 0;
+};
+
 /// The result of one evaluation, shared by all who asked the same question: the value, and byte forms of it,
 /// made once on demand. (Its index is in Answer::meta: the same value may be true at a later index.) Threads:
 /// safe.
@@ -37,8 +45,7 @@ class SharedAnswer {
   };
   using Bytes = std::shared_ptr<const std::string>;
 
-  /// What answers take in memory, their forms included, summed over those that share the sum. Threads: any.
-  using Ledger = std::shared_ptr<std::atomic<std::size_t>>;
+  using Ledger = std::shared_ptr<AnswerLedger>;
 
   /// `ledger`, if there is one, counts this answer as long as it lives.
   /// `filtered`: see filtered().

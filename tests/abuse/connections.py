@@ -1,6 +1,8 @@
 """Clients that take connections and do not get on: too slow, too many, too much, or never reading."""
 
+import base64
 import contextlib
+import json
 import resource
 import selectors
 import socket
@@ -130,6 +132,20 @@ def slow_readers(world):
     """A byte a second of answers of 30 MB, each another one: old ones are cut off before they take the memory."""
     for number in range(45):
         expect("filling", world.ask("PUT", f"/v1/kv/{'p' * 100}/{number}", b"x" * 500_000)[0] == 200)
+    read_slowly(world)
+
+
+@abuse(alone=True)
+def slow_readers_of_many_keys(world):
+    """The same with 10,000 keys, which worker threads evaluate and free."""
+    value = base64.b64encode(b"x" * 2000).decode()
+    for batch in range(160):
+        writes = [{"KV": {"Verb": "set", "Key": f"{'p' * 100}/{batch}/{number}", "Value": value}} for number in range(64)]
+        expect("filling", world.ask("PUT", "/v1/txn", json.dumps(writes).encode())[0] == 200)
+    read_slowly(world)
+
+
+def read_slowly(world):
     world.start_polite()
     readers = [world.raw(receive_buffer=4096) for _ in range(100)]
     for number, reader in enumerate(readers):
@@ -253,5 +269,5 @@ def dns_over_tcp(world):
     close_all([*held, flood, too_long])
 
 
-TESTS = [slow_headers, slow_bodies, endless_bodies, pipelining_flood, slow_readers, twenty_thousand, over_the_limit,
-         dns_over_tcp]
+TESTS = [slow_headers, slow_bodies, endless_bodies, pipelining_flood, slow_readers, slow_readers_of_many_keys,
+         twenty_thousand, over_the_limit, dns_over_tcp]

@@ -1,7 +1,6 @@
 #include "lib/cluster/query/engine.h"
 
 #include <algorithm>
-#include <chrono>
 #include <cstdint>
 #include <string>
 #include <utility>
@@ -16,9 +15,6 @@
 namespace discovery::query {
 
 namespace {
-
-/// Interval for checking the size of kept answers, which other threads may render at any time.
-constexpr Duration kEvictionDelay = std::chrono::milliseconds(200);
 
 /// What wakes the waiters of a current answer: the subjects of its rows, and the neighbors of an absent
 /// prefix.
@@ -58,8 +54,7 @@ Engine::Engine(env::Env& env, const state::Store& store, const Limits& limits)
     : env_(env),
       store_(store),
       limits_(limits),
-      answer_bytes_(std::make_shared<std::atomic<std::size_t>>(0)),
-      eviction_(env.make_timer()),
+      answer_bytes_(std::make_shared<MemoryLedger>(limits.max_answer_bytes)),
       waiters_(std::make_unique<Waiters>()),
       timer_(env.make_timer()),
       guard_(std::make_shared<Guard>(env, this)),
@@ -67,6 +62,7 @@ Engine::Engine(env::Env& env, const state::Store& store, const Limits& limits)
 
 Engine::~Engine() {
   guard_->engine = nullptr;
+  answer_bytes_->on_next_excess(nullptr);
   for (const auto& [canonical, shared] : shared_) {
     if (shared->flight) shared->flight->stop = true;
   }
@@ -80,7 +76,7 @@ Engine::~Engine() {
 
 Statistics Engine::statistics() const noexcept {
   Statistics now = statistics_;
-  now.answer_bytes = answer_bytes_->load(std::memory_order_relaxed);
+  now.answer_bytes = answer_bytes_->bytes();
   return now;
 }
 
@@ -178,15 +174,24 @@ void Engine::use(Shared& shared) {
 }
 
 void Engine::evict() {
-  while (!idle_.empty() &&
-         (idle_.size() > limits_.max_kept_answers || *answer_bytes_ > limits_.max_answer_bytes)) {
+  if (idle_.empty()) return;
+  watch_ledger();  // first, so that no growth after the check is missed
+  while (!idle_.empty() && (idle_.size() > limits_.max_kept_answers || answer_bytes_->exceeded()))
     forget(*idle_.front());
-  }
-  if (idle_.empty() || std::exchange(eviction_due_, true)) return;
-  eviction_->start(kEvictionDelay, [this] {
-    eviction_due_ = false;
-    evict();
+}
+
+/// Evicts when kept answers grow beyond the limit. Other threads can render them at any time.
+void Engine::watch_ledger() {
+  if (watches_ledger_) return;
+  answer_bytes_->on_next_excess([guard = guard_] {
+    guard->env.post([guard] {
+      Engine* const engine = guard->engine;
+      if (engine == nullptr) return;
+      engine->watches_ledger_ = false;
+      engine->evict();
+    });
   });
+  watches_ledger_ = true;
 }
 
 Async<model::Answer> Engine::query(model::Query query, model::Read read, const Meta& meta) {
@@ -237,8 +242,7 @@ struct Engine::Disposal {
     Engine* engine = guard->engine;
     if (engine == nullptr || !guard->env.on_loop() || is_quickly_freed(*answer)) return;
     doomed->leave_ledger();
-    // Refused, it is freed here.
-    (void)engine->workers_->run([doomed = std::move(doomed)]() mutable { doomed.reset(); }, nullptr);
+    engine->workers_->discard(std::move(doomed));
   }
 };
 

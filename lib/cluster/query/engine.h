@@ -28,6 +28,7 @@
 
 #include "lib/cluster/query/evaluation.h"
 #include "lib/cluster/query/frozen_health.h"
+#include "lib/cluster/query/memory_ledger.h"
 #include "lib/cluster/state/commit_effects.h"
 #include "lib/cluster/state/reads.h"
 #include "lib/cluster/state/store.h"
@@ -137,6 +138,7 @@ class Engine {
   void keep(Shared& shared);
   void use(Shared& shared);
   void evict();
+  void watch_ledger();
   void invalidate();
 
   Status launch(Shared& shared, acl::Share share = acl::Share::kWhole);
@@ -177,12 +179,11 @@ class Engine {
   Duration restore_time_{};
   std::size_t in_flight_ = 0;  // evaluations that workers have
   Statistics statistics_;
-  model::SharedAnswer::Ledger answer_bytes_;
+  const std::shared_ptr<MemoryLedger> answer_bytes_;
   state::WatchRegistry registry_;
   std::unordered_map<std::string_view, std::shared_ptr<Shared>> shared_;  ///< by their canonical forms
   std::list<Shared*> idle_;  ///< kept though nobody waits, the longest unused first
-  std::unique_ptr<env::Timer> eviction_;
-  bool eviction_due_ = false;
+  bool watches_ledger_ = false;
   std::list<Shared*> to_wake_;
   bool wake_posted_ = false;
   std::list<Shared*> to_launch_;    ///< those with waiters for whom there was no worker

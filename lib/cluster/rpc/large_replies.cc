@@ -16,7 +16,7 @@ struct LargeReplies::Disposal {
     if (owner == nullptr) return;
     owner->env_.post(
         owner->lifetime_.guard([&workers = *owner->workers_, garbage = std::move(garbage)]() mutable {
-          (void)workers.run([freed = std::move(garbage)] {}, nullptr);
+          workers.discard(std::move(garbage));
         }));
   } catch (const std::bad_alloc&) {  // it has been freed here
   }

@@ -379,7 +379,7 @@ class Service::Caller : public std::enable_shared_from_this<Caller> {
   /// A worker frees what an unfinished reply holds.
   void drop_encoder() {
     service_.outgoing_.ledger.remove(std::exchange(held_, 0));
-    if (encoder_) (void)service_.workers_->run([freed = std::move(encoder_)] {}, nullptr);
+    if (encoder_) service_.workers_->discard(std::move(encoder_));
   }
 
   void renew_session(std::string_view arguments) {

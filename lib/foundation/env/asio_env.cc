@@ -44,6 +44,17 @@ class PoolWorkers final : public Workers {
   }
 
   Status run(UniqueFunction<void()> work, UniqueFunction<void()> done) override {
+    return start(std::move(work), std::move(done), Position::kBack);
+  }
+
+  void discard(std::shared_ptr<const void> garbage) override {
+    (void)start([held = std::move(garbage)] {}, nullptr, Position::kFront);
+  }
+
+ private:
+  using Position = WorkerPool::Position;
+
+  Status start(UniqueFunction<void()> work, UniqueFunction<void()> done, Position position) {
     if (pending_.size() >= limit_) return {Code::kResourceExhausted, "too many background tasks are pending"};
     // `done` stays here: it belongs to the loop, and must not be destroyed elsewhere.
     const std::uint64_t number = ++last_number_;
@@ -52,16 +63,16 @@ class PoolWorkers final : public Workers {
       held_back_.emplace(number, std::move(work));
       return {};
     }
-    if (submit(number, std::move(work))) return {};
+    if (submit(number, std::move(work), position)) return {};
     pending_.erase(number);
     return {Code::kResourceExhausted, "failed to start a worker thread"};
   }
 
- private:
-  bool submit(std::uint64_t number, UniqueFunction<void()> work) {
+  bool submit(std::uint64_t number, UniqueFunction<void()> work, Position position = Position::kBack) {
     auto finished = lifetime_.guard([this, number] { finish(number); });
-    return pool_.submit(this, std::move(work),
-                        [&env = env_, finished]() mutable { env.post(std::move(finished)); });
+    return pool_.submit(
+        this, std::move(work), [&env = env_, finished]() mutable { env.post(std::move(finished)); },
+        position);
   }
 
   void finish(std::uint64_t number) {

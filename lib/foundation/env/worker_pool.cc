@@ -29,11 +29,17 @@ WorkerPool::~WorkerPool() {
   for (std::thread& thread : threads_) thread.join();
 }
 
-bool WorkerPool::submit(const void* owner, UniqueFunction<void()> work, UniqueFunction<void()> completed) {
+bool WorkerPool::submit(const void* owner, UniqueFunction<void()> work, UniqueFunction<void()> completed,
+                        Position position) {
   std::unique_lock lock(mutex_);
   if (idle_ <= waiting_.size() && threads_.size() < max_threads_ && !start_thread() && threads_.empty())
     return false;
-  waiting_.push_back({owner, std::move(work), std::move(completed)});
+  Job job{owner, std::move(work), std::move(completed)};
+  if (position == Position::kFront) {
+    waiting_.push_front(std::move(job));
+  } else {
+    waiting_.push_back(std::move(job));
+  }
   const std::size_t awake = idle_ - sleepers_.size();  // these look for a job before they sleep
   if (sleepers_.empty() || waiting_.size() <= awake) return true;
   os::Semaphore* const sleeper = sleepers_.back();

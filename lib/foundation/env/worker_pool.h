@@ -22,6 +22,8 @@ class WorkerPool {
  public:
   /// kBackground is as low as kLower, and is interrupted at once by whoever wakes up.
   enum class Priority : std::uint8_t { kBackground, kLower, kUsual };
+  /// Where a job joins the queue.
+  enum class Position : std::uint8_t { kBack, kFront };
   /// `threads` is the most that there will be; 0 stands for the machine's cores but one, or one.
   explicit WorkerPool(unsigned threads, Priority priority = Priority::kLower);
   /// Drops what has not begun. Blocks until what is running has ended.
@@ -31,7 +33,8 @@ class WorkerPool {
 
   /// Runs `work` on a thread, destroys it, then runs `completed` there, which must be quick: the next job may
   /// wait for it. False if no thread could be started.
-  bool submit(const void* owner, UniqueFunction<void()> work, UniqueFunction<void()> completed);
+  bool submit(const void* owner, UniqueFunction<void()> work, UniqueFunction<void()> completed,
+              Position position = Position::kBack);
   /// Drops what an owner has waiting. Blocks until what it has running, `completed` included, has ended.
   void retire(const void* owner);
 

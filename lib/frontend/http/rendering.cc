@@ -176,18 +176,13 @@ void Renderings::free_later(std::shared_ptr<const std::string> bytes) {
   const std::size_t size = bytes->size();
   const std::size_t behind = bytes_to_free().load(std::memory_order_relaxed);
   if (behind > 0 && behind + size > kMaxToFree) return;
-  const auto counted = [size](const std::string*) {
-    bytes_to_free().fetch_sub(size, std::memory_order_relaxed);
-  };
   bytes_to_free().fetch_add(size, std::memory_order_relaxed);
+  const std::string* const text = bytes.get();
   // It is no longer counted once it is gone, wherever that happens.
-  std::shared_ptr<const std::string> token(bytes.get(), counted);
-  (void)workers_->run(
-      [bytes = std::move(bytes), token = std::move(token)]() mutable {
-        bytes.reset();
-        token.reset();
-      },
-      nullptr);
+  workers_->discard({text, [size, held = std::move(bytes)](const std::string*) mutable {
+                       held.reset();
+                       bytes_to_free().fetch_sub(size, std::memory_order_relaxed);
+                     }});
 }
 
 void Renderings::run(UniqueFunction<void()> work, UniqueFunction<void(Status)> done) {

@@ -270,15 +270,28 @@ TEST_CASE("kept answers are bounded by their bytes, rendered ones included", "[s
   REQUIRE(world.server->query_statistics().answer_bytes <= limits.max_answer_bytes);
 }
 
-TEST_CASE("a kept answer that is rendered much later is evicted without another query", "[server]") {
+TEST_CASE("a kept answer is evicted as soon as its rendering exceeds the limit", "[server]") {
   World world({.max_answer_bytes = 10'000});
-  const std::weak_ptr<const model::SharedAnswer> kept = world.ask(health("web"))->shared;
+  std::vector<std::weak_ptr<const model::SharedAnswer>> kept;
+  for (const char* service : {"a", "b", "c"}) kept.emplace_back(world.ask(health(service))->shared);
   world.simulation.run_for(5s);
-  REQUIRE_FALSE(kept.expired());
-  kept.lock()->bytes(model::SharedAnswer::Form::kJson,
-                     [](const model::Value&) { return std::string(20'000, 'x'); });
-  world.simulation.run_for(1s);
-  CHECK(kept.expired());
+  for (const auto& answer : kept) {
+    REQUIRE_FALSE(answer.expired());
+    answer.lock()->bytes(model::SharedAnswer::Form::kJson,
+                         [](const model::Value&) { return std::string(20'000, 'x'); });
+    world.simulation.run_for(1ms);
+    REQUIRE(answer.expired());
+  }
+}
+
+TEST_CASE("an answer can be rendered after its server is gone", "[server]") {
+  std::shared_ptr<const model::SharedAnswer> answer;
+  {
+    World world({.max_answer_bytes = 10'000});
+    answer = world.ask(health("web"))->shared;
+  }
+  const auto render = [](const model::Value&) { return std::string(20'000, 'x'); };
+  CHECK(answer->bytes(model::SharedAnswer::Form::kJson, render)->size() == 20'000);
 }
 
 TEST_CASE("filters and distance shape rows", "[server]") {

@@ -4,10 +4,12 @@
 #include <mutex>
 #include <set>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include <catch2/catch.hpp>
 
+#include "lib/foundation/env/asio_env.h"
 #include "lib/foundation/env/worker_pool.h"
 #include "tests/unit/foundation/env/world.h"
 
@@ -136,6 +138,40 @@ TEST_CASE("threads are as many as configured, and none before there is work") {
   while (completed < 9) std::this_thread::yield();
   CHECK(threads.size() == 3);
   CHECK_FALSE(threads.contains(std::this_thread::get_id()));
+}
+
+TEST_CASE("garbage is freed off the loop, before the work that other owners have queued") {
+  Environment host;
+  host.worker_threads = 1;
+  const auto env = *AsioEnv::create(host);
+  std::latch queued(1);
+  std::latch finished(3);
+  std::atomic<int> begun = 0;
+  std::atomic<int> begun_before_free = -1;
+  std::atomic<std::thread::id> freed_by;
+  const auto computing = env->make_workers(3);
+  const auto freeing = env->make_workers(1);
+  const auto work = [&] {
+    ++begun;
+    queued.wait();
+    finished.count_down();
+  };
+  for (int i = 0; i < 3; ++i) CHECK(computing->run(work, nullptr).ok());
+  while (begun == 0) std::this_thread::yield();
+  freeing->discard({nullptr, [&](const void*) {
+                      freed_by = std::this_thread::get_id();
+                      begun_before_free = begun.load();
+                    }});
+
+  auto beyond_limit = std::make_shared<int>();
+  const std::weak_ptr<int> seen = beyond_limit;
+  freeing->discard(std::move(beyond_limit));
+  CHECK(seen.expired());
+
+  queued.count_down();
+  finished.wait();
+  CHECK(begun_before_free == 1);
+  CHECK(freed_by.load() != std::this_thread::get_id());
 }
 
 TEST_CASE("no job is left waiting while a thread sleeps") {
