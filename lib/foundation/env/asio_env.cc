@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <atomic>
 #include <cerrno>
 #include <cstdint>
 #include <map>
@@ -44,17 +45,6 @@ class PoolWorkers final : public Workers {
   }
 
   Status run(UniqueFunction<void()> work, UniqueFunction<void()> done) override {
-    return start(std::move(work), std::move(done), Position::kBack);
-  }
-
-  void discard(std::shared_ptr<const void> garbage) override {
-    (void)start([held = std::move(garbage)] {}, nullptr, Position::kFront);
-  }
-
- private:
-  using Position = WorkerPool::Position;
-
-  Status start(UniqueFunction<void()> work, UniqueFunction<void()> done, Position position) {
     if (pending_.size() >= limit_) return {Code::kResourceExhausted, "too many background tasks are pending"};
     // `done` stays here: it belongs to the loop, and must not be destroyed elsewhere.
     const std::uint64_t number = ++last_number_;
@@ -63,16 +53,23 @@ class PoolWorkers final : public Workers {
       held_back_.emplace(number, std::move(work));
       return {};
     }
-    if (submit(number, std::move(work), position)) return {};
+    if (submit(number, std::move(work))) return {};
     pending_.erase(number);
     return {Code::kResourceExhausted, "failed to start a worker thread"};
   }
 
-  bool submit(std::uint64_t number, UniqueFunction<void()> work, Position position = Position::kBack) {
+  void discard(std::shared_ptr<const void> garbage) override {
+    if (discards_ >= limit_) return;
+    auto hold = [held = std::move(garbage)] {};
+    const auto freed = [this] { --discards_; };
+    if (pool_.submit(this, std::move(hold), freed, WorkerPool::Position::kFront)) ++discards_;
+  }
+
+ private:
+  bool submit(std::uint64_t number, UniqueFunction<void()> work) {
     auto finished = lifetime_.guard([this, number] { finish(number); });
-    return pool_.submit(
-        this, std::move(work), [&env = env_, finished]() mutable { env.post(std::move(finished)); },
-        position);
+    return pool_.submit(this, std::move(work),
+                        [&env = env_, finished]() mutable { env.post(std::move(finished)); });
   }
 
   void finish(std::uint64_t number) {
@@ -91,6 +88,7 @@ class PoolWorkers final : public Workers {
   const std::size_t limit_;
   const std::size_t share_;
   base::Lifetime lifetime_;
+  std::atomic<std::size_t> discards_ = 0;  ///< pending; read on the loop only
   std::uint64_t last_number_ = 0;
   std::unordered_map<std::uint64_t, UniqueFunction<void()>> pending_;  ///< the `done` of each
   std::map<std::uint64_t, UniqueFunction<void()>> held_back_;          ///< the work of those beyond the share

@@ -198,11 +198,9 @@ class Workers {
   /// kResourceExhausted if too much of this owner's is under way, or there is no thread to be had: then
   /// neither of them runs, and both are destroyed.
   virtual Status run(UniqueFunction<void()> work, UniqueFunction<void()> done) = 0;
-  /// Releases `garbage` off the loop, or here if run() would refuse. Real threads take it before the work
-  /// that waits for them, so that a queue of computations cannot pile up memory.
-  virtual void discard(std::shared_ptr<const void> garbage) {
-    (void)run([held = std::move(garbage)] {}, nullptr);
-  }
+  /// Releases `garbage` off the loop, or here if too much is pending. It takes no slot from run(). Real
+  /// threads take it before queued work, so that a queue of computations cannot pile up memory.
+  virtual void discard(std::shared_ptr<const void> garbage) = 0;
 };
 
 /// A program to run, and how it is watched.

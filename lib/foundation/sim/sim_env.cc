@@ -113,19 +113,16 @@ class SimWorkers final : public Workers {
   }
 
   Status run(UniqueFunction<void()> work, UniqueFunction<void()> done) override {
-    if (jobs_.size() >= limit_) return {Code::kResourceExhausted, "too many background tasks are pending"};
-    Simulation& world = machine_.world_;
-    const Duration begin =
-        std::max(world.now(), machine_.workers_busy_until_) + world.random_.below(kLongestDelay);
-    const Duration end = begin + world.random_.below(kLongestWork);
-    machine_.workers_busy_until_ = end;
-    const std::uint64_t number = ++last_number_;
-    Job& job = jobs_[number];
-    job.work = std::move(work);
-    job.done = std::move(done);
-    job.event =
-        world.schedule(machine_, begin - world.now(), [this, number, end] { begin_job(number, end); });
+    if (jobs_.size() - discards_ >= limit_)
+      return {Code::kResourceExhausted, "too many background tasks are pending"};
+    schedule(std::move(work), std::move(done));
     return {};
+  }
+
+  void discard(std::shared_ptr<const void> garbage) override {
+    if (discards_ >= limit_) return;
+    schedule([held = std::move(garbage)] {}, [this] { --discards_; });
+    ++discards_;
   }
 
  private:
@@ -137,6 +134,20 @@ class SimWorkers final : public Workers {
     UniqueFunction<void()> done;
     SimEvents::Id event;
   };
+
+  void schedule(UniqueFunction<void()> work, UniqueFunction<void()> done) {
+    Simulation& world = machine_.world_;
+    const Duration begin =
+        std::max(world.now(), machine_.workers_busy_until_) + world.random_.below(kLongestDelay);
+    const Duration end = begin + world.random_.below(kLongestWork);
+    machine_.workers_busy_until_ = end;
+    const std::uint64_t number = ++last_number_;
+    Job& job = jobs_[number];
+    job.work = std::move(work);
+    job.done = std::move(done);
+    job.event =
+        world.schedule(machine_, begin - world.now(), [this, number, end] { begin_job(number, end); });
+  }
 
   void begin_job(std::uint64_t number, Duration end) {
     Job& job = jobs_[number];
@@ -164,6 +175,7 @@ class SimWorkers final : public Workers {
   const bool computes_;
   std::uint64_t last_number_ = 0;
   std::map<std::uint64_t, Job> jobs_;
+  std::size_t discards_ = 0;  ///< among the jobs
 };
 
 namespace {

@@ -85,7 +85,7 @@ class Renderings {
 
   /// How many different bodies are in the making at most.
   static constexpr std::size_t kMaxUnderWay = 256;
-  /// Bytes that wait to be freed, behind all that the workers have to do.
+  /// Bytes that may wait to be freed while all workers are busy.
   static constexpr std::size_t kMaxToFree = 64U << 20;
 
  private:

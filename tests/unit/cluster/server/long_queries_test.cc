@@ -160,6 +160,20 @@ TEST_CASE("too many long queries are refused, but not those who wait already", "
   REQUIRE(rows(world.ask(other)) == kMany);
 }
 
+TEST_CASE("answers that wait to be freed do not block evaluations", "[server][long-query][blocking]") {
+  BigWorld world({.max_long_queries = 2});
+  const Index index = world.ask(kRecurse)->meta.index;
+  for (const char* prefix : {"b", "bi", "big"}) REQUIRE(world.ask(model::ListKeysWithValues{prefix}).ok());
+  Waiting watcher(world, kRecurse, index);
+  REQUIRE(world.put("big/1", "new").ok());  // supersedes four kept answers
+  Waiting reader(world, model::ListKeys{"big/", ""}, 0);
+  world.simulation.run_for(1s);
+  REQUIRE(reader.result.has_value());
+  CHECK(reader.result->ok());
+  REQUIRE(watcher.result.has_value());
+  CHECK(has_value(**watcher.result, "new"));
+}
+
 TEST_CASE("a long query that is given up leaves nothing behind", "[server][long-query]") {
   BigWorld world;
   std::stop_source stop;

@@ -156,7 +156,7 @@ TEST_CASE("garbage is freed off the loop, before the work that other owners have
     queued.wait();
     finished.count_down();
   };
-  for (int i = 0; i < 3; ++i) CHECK(computing->run(work, nullptr).ok());
+  for (int i = 0; i < 3; ++i) REQUIRE(computing->run(work, nullptr).ok());
   while (begun == 0) std::this_thread::yield();
   freeing->discard({nullptr, [&](const void*) {
                       freed_by = std::this_thread::get_id();
@@ -172,6 +172,21 @@ TEST_CASE("garbage is freed off the loop, before the work that other owners have
   finished.wait();
   CHECK(begun_before_free == 1);
   CHECK(freed_by.load() != std::this_thread::get_id());
+}
+
+TEMPLATE_TEST_CASE("garbage takes no slot from work", "", RealWorld, SimWorld) {
+  TestType world;
+  std::atomic<bool> release = false;
+  std::atomic<int> freed = 0;
+  const auto workers = world.server().make_workers(1);
+  workers->discard({nullptr, [&](const void*) {
+                      while (!release) std::this_thread::yield();
+                      ++freed;
+                    }});
+  bool done = false;
+  CHECK(workers->run([] {}, [&] { done = true; }).ok());
+  release = true;
+  REQUIRE(world.run_until([&] { return done && freed == 1; }));
 }
 
 TEST_CASE("no job is left waiting while a thread sleeps") {

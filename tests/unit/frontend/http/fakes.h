@@ -29,6 +29,9 @@ class FakeWorkers final : public env::Workers {
  public:
   explicit FakeWorkers(FakeEnv& env) : env_(env) {}
   Status run(UniqueFunction<void()> work, UniqueFunction<void()> done) override;
+  void discard(std::shared_ptr<const void> garbage) override {
+    (void)run([held = std::move(garbage)] {}, nullptr);
+  }
 
  private:
   FakeEnv& env_;
