@@ -286,8 +286,17 @@ Status Engine::launch(Shared& shared, acl::Share share) {
 
 /// For those who wait already, and who are not to be refused for the crowd that others make.
 void Engine::launch_or_queue(Shared& shared) {
-  if (shared.to_launch || launch(shared).ok()) return;
-  shared.to_launch = to_launch_.insert(to_launch_.end(), &shared);
+  if (!shared.to_launch) shared.to_launch = to_launch_.insert(to_launch_.end(), &shared);
+  launch_queued();
+}
+
+/// In order of arrival, so that a query under steady writes cannot keep a slot.
+void Engine::launch_queued() {
+  while (!to_launch_.empty()) {
+    Shared& next = *to_launch_.front();
+    if (!launch(next).ok()) return;
+    to_launch_.erase(*std::exchange(next.to_launch, {}));
+  }
 }
 
 /// Updates the result of an overtaken flight. Otherwise steady writes would leave only whole evaluations.
@@ -346,12 +355,8 @@ void Engine::land(Shared& shared) {
   });
   if (!current && some_wait) launch_or_queue(shared);
   if (woken.empty()) keep(shared);
+  launch_queued();  // before the callers below can ask again
   hand_out(answer, std::move(woken));
-  while (!to_launch_.empty()) {
-    Shared& next = *to_launch_.front();
-    if (!launch(next).ok()) break;
-    to_launch_.erase(*std::exchange(next.to_launch, {}));
-  }
 }
 
 void Engine::on_commit(const state::Touched& touched) {

@@ -143,6 +143,7 @@ class Engine {
 
   Status launch(Shared& shared, acl::Share share = acl::Share::kWhole);
   void launch_or_queue(Shared& shared);
+  void launch_queued();
   void land(Shared& shared);
   void catch_up_with(Flight& flight, Shared& shared);
   AnswerPtr make_long_answer(Evaluated& evaluated);

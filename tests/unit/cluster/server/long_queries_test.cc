@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <atomic>
 #include <future>
+#include <list>
 #include <memory>
 #include <string>
 #include <thread>
@@ -172,6 +173,24 @@ TEST_CASE("answers that wait to be freed do not block evaluations", "[server][lo
   CHECK(reader.result->ok());
   REQUIRE(watcher.result.has_value());
   CHECK(has_value(**watcher.result, "new"));
+}
+
+TEST_CASE("a queued blocking query gets its turn under steady writes", "[server][long-query][blocking]") {
+  BigWorld world({.max_long_queries = 1});
+  Waiting watcher(world, kRecurse, world.ask(kRecurse)->meta.index);
+  // Each reader arrives after a write, so that every evaluation for the readers needs a successor.
+  std::list<Waiting> readers;
+  readers.emplace_back(world, model::ListKeysWithValues{"b"}, 0);
+  for (int n = 0; n < 1'000 && !watcher.result; ++n) {
+    world.server->apply(model::KvOperation{Verb::kSet, "big/1", std::to_string(n), 0, 0}, {})
+        .then([](const Result<model::Outcome>&) {});
+    readers.emplace_back(world, model::ListKeysWithValues{"b"}, 0);
+    world.simulation.run_for(20us);
+  }
+  CHECK(watcher.result.has_value());
+  world.simulation.run_for(1s);
+  CHECK(std::all_of(readers.begin(), readers.end(),
+                    [](const Waiting& reader) { return reader.result && reader.result->ok(); }));
 }
 
 TEST_CASE("a long query that is given up leaves nothing behind", "[server][long-query]") {

@@ -176,11 +176,12 @@ TEST_CASE("garbage is freed off the loop, before the work that other owners have
 
 TEMPLATE_TEST_CASE("garbage takes no slot from work", "", RealWorld, SimWorld) {
   TestType world;
+  const auto loop = std::this_thread::get_id();
   std::atomic<bool> release = false;
   std::atomic<int> freed = 0;
   const auto workers = world.server().make_workers(1);
   workers->discard({nullptr, [&](const void*) {
-                      while (!release) std::this_thread::yield();
+                      while (!release && std::this_thread::get_id() != loop) std::this_thread::yield();
                       ++freed;
                     }});
   bool done = false;
