@@ -269,6 +269,11 @@ Status Engine::launch(Shared& shared, acl::Share share) {
       [this, &shared] { land(shared); });
   if (!status.ok()) return refusal();
   ++in_flight_;
+  // A queued question may have been answered on the loop. Nothing would supersede that answer once the
+  // flight's result has replaced it.
+  if (const AnswerPtr answer = std::exchange(shared.answer, nullptr)) answer->supersede();
+  shared.previous.reset();
+  shared.changed.clear();
   // What is committed from now on may or may not be in its snapshot.
   shared.subscription = registry_.subscribe(interests(shared.question), shared);
   shared.overtaken = false;

@@ -5,6 +5,7 @@
 #include <memory>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include <catch2/catch.hpp>
@@ -177,7 +178,8 @@ TEST_CASE("answers that wait to be freed do not block evaluations", "[server][lo
 
 TEST_CASE("a queued blocking query gets its turn under steady writes", "[server][long-query][blocking]") {
   BigWorld world({.max_long_queries = 1});
-  Waiting watcher(world, kRecurse, world.ask(kRecurse)->meta.index);
+  const Index index = world.ask(kRecurse)->meta.index;
+  Waiting watcher(world, kRecurse, index);
   // Each reader arrives after a write, so that every evaluation for the readers needs a successor.
   std::list<Waiting> readers;
   readers.emplace_back(world, model::ListKeysWithValues{"b"}, 0);
@@ -187,10 +189,33 @@ TEST_CASE("a queued blocking query gets its turn under steady writes", "[server]
     readers.emplace_back(world, model::ListKeysWithValues{"b"}, 0);
     world.simulation.run_for(20us);
   }
-  CHECK(watcher.result.has_value());
+  REQUIRE(watcher.result.has_value());
+  REQUIRE(watcher.result->ok());
+  CHECK((*watcher.result)->meta.index > index);
   world.simulation.run_for(1s);
   CHECK(std::all_of(readers.begin(), readers.end(),
                     [](const Waiting& reader) { return reader.result && reader.result->ok(); }));
+}
+
+TEST_CASE("an answer given while its query was queued is superseded by a change", "[server][long-query]") {
+  BigWorld world({.max_long_queries = 1});
+  const auto apply = [&world](model::KvOperation operation) {
+    world.server->apply(std::move(operation), {}).then([](const Result<model::Outcome>&) {});
+    world.simulation.run_for(1ns);
+  };
+  Waiting watcher(world, kRecurse, world.ask(kRecurse)->meta.index);
+  Waiting slot_holder(world, model::ListKeys{"big/", ""}, 0);
+  apply({Verb::kSet, "big/1", "new", 0, 0});  // queues the watcher's query
+  REQUIRE_FALSE(watcher.result.has_value());
+  apply({Verb::kDeleteTree, "big/", "", 0, 0});  // makes it short
+  Waiting reader(world, kRecurse, 0);
+  REQUIRE(reader.result.has_value());
+  REQUIRE_FALSE(slot_holder.result.has_value());
+  world.simulation.run_for(1s);
+  REQUIRE(watcher.result.has_value());
+  CHECK(rows(*watcher.result) == 0);
+  REQUIRE(world.put("big/1").ok());
+  CHECK((*reader.result)->shared->superseded());
 }
 
 TEST_CASE("a long query that is given up leaves nothing behind", "[server][long-query]") {
