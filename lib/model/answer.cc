@@ -87,14 +87,20 @@ void SharedAnswer::leave_ledger() const noexcept {
 
 SharedAnswer::Bytes SharedAnswer::find(Form form) const noexcept {
   const Bytes* made = forms_[static_cast<std::size_t>(form)].load(std::memory_order_acquire);
-  return made == nullptr ? nullptr : *made;
+  if (made != nullptr) return *made;
+  return has_large_forms_.load(std::memory_order_relaxed) ? ledger_->find_form(*this, form) : nullptr;
 }
 
 SharedAnswer::Bytes SharedAnswer::bytes(Form form,
                                         const std::function<std::string(const Value&)>& render) const {
+  if (Bytes made = find(form)) return made;
+  Bytes rendered = std::make_shared<const std::string>(render(value_));
+  if (ledger_ && rendered->size() > kMaxOwnedFormBytes) {
+    has_large_forms_.store(true, std::memory_order_relaxed);
+    return ledger_->store_form(*this, form, std::move(rendered));
+  }
   auto& slot = forms_[static_cast<std::size_t>(form)];
-  if (const Bytes* made = slot.load(std::memory_order_acquire)) return *made;
-  auto fresh = std::make_unique<const Bytes>(std::make_shared<const std::string>(render(value_)));
+  auto fresh = std::make_unique<const Bytes>(std::move(rendered));
   const Bytes* winner = nullptr;
   if (slot.compare_exchange_strong(winner, fresh.get(), std::memory_order_acq_rel,
                                    std::memory_order_acquire)) {
@@ -106,6 +112,7 @@ SharedAnswer::Bytes SharedAnswer::bytes(Form form,
 
 SharedAnswer::~SharedAnswer() {
   leave_ledger();
+  if (has_large_forms_.load(std::memory_order_relaxed)) ledger_->erase_forms(*this);
   for (auto& form : forms_) delete form.load(std::memory_order_acquire);
 }
 

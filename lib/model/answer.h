@@ -19,13 +19,7 @@ std::size_t value_bytes(const Value& value);
 /// How many rows a value has: entries of a list, instances of a node.
 std::size_t value_rows(const Value& value);
 
-/// Counts the memory of a set of answers, including their rendered forms. Threads: any.
-class AnswerLedger {
- public:
-  virtual ~AnswerLedger() = default;
-  virtual void add(std::size_t bytes) noexcept = 0;
-  virtual void remove(std::size_t bytes) noexcept = 0;
-};
+class AnswerLedger;
 
 /// The result of one evaluation, shared by all who asked the same question: the value, and byte forms of it,
 /// made once on demand. (Its index is in Answer::meta: the same value may be true at a later index.) Threads:
@@ -47,6 +41,9 @@ class SharedAnswer {
 
   using Ledger = std::shared_ptr<AnswerLedger>;
 
+  /// Larger forms are stored in the ledger, which may evict them.
+  static constexpr std::size_t kMaxOwnedFormBytes = std::size_t{32} << 10;
+
   /// `ledger`, if there is one, counts this answer as long as it lives.
   /// `filtered`: see filtered().
   explicit SharedAnswer(Value value, Ledger ledger = {}, bool filtered = false);
@@ -58,10 +55,10 @@ class SharedAnswer {
   /// Whether something was left out that the caller may not see.
   bool filtered() const noexcept { return filtered_; }
 
-  /// The bytes of a form; `render` makes them where nobody has yet. Two threads may render at once, one
+  /// The bytes of a form; `render` makes them if find() has none. Two threads may render at once, one
   /// result stays.
   Bytes bytes(Form form, const std::function<std::string(const Value&)>& render) const;
-  /// The bytes of a form if they have been made, else null.
+  /// The bytes of a form if they have been made and not evicted, else null.
   Bytes find(Form form) const noexcept;
 
   /// Leaves the ledger: nobody holds it any more, and its memory is freed soon.
@@ -81,7 +78,24 @@ class SharedAnswer {
   const bool filtered_;
   mutable std::atomic<std::size_t> counted_{0};
   mutable std::atomic<bool> superseded_{false};
+  mutable std::atomic<bool> has_large_forms_{false};
   mutable std::array<std::atomic<const Bytes*>, static_cast<std::size_t>(Form::kCount)> forms_{};
+};
+
+/// Counts the memory of a set of answers, and stores their large forms. Threads: any.
+class AnswerLedger {
+ public:
+  using Form = SharedAnswer::Form;
+  using Bytes = SharedAnswer::Bytes;
+
+  virtual ~AnswerLedger() = default;
+  virtual void add(std::size_t bytes) noexcept = 0;
+  virtual void remove(std::size_t bytes) noexcept = 0;
+
+  /// Returns `bytes`, or those that another thread has stored first.
+  virtual Bytes store_form(const SharedAnswer& answer, Form form, Bytes bytes) = 0;
+  virtual Bytes find_form(const SharedAnswer& answer, Form form) noexcept = 0;
+  virtual void erase_forms(const SharedAnswer& answer) noexcept = 0;
 };
 
 /// What a query returned.

@@ -54,7 +54,7 @@ Engine::Engine(env::Env& env, const state::Store& store, const Limits& limits)
     : env_(env),
       store_(store),
       limits_(limits),
-      answer_bytes_(std::make_shared<MemoryLedger>(limits.max_answer_bytes)),
+      ledger_(std::make_shared<MemoryLedger>(limits.max_form_bytes)),
       waiters_(std::make_unique<Waiters>()),
       timer_(env.make_timer()),
       guard_(std::make_shared<Guard>(env, this)),
@@ -62,7 +62,6 @@ Engine::Engine(env::Env& env, const state::Store& store, const Limits& limits)
 
 Engine::~Engine() {
   guard_->engine = nullptr;
-  answer_bytes_->on_next_excess(nullptr);
   for (const auto& [canonical, shared] : shared_) {
     if (shared->flight) shared->flight->stop = true;
   }
@@ -76,7 +75,7 @@ Engine::~Engine() {
 
 Statistics Engine::statistics() const noexcept {
   Statistics now = statistics_;
-  now.answer_bytes = answer_bytes_->bytes();
+  now.answer_bytes = ledger_->answer_bytes() + ledger_->form_bytes();
   return now;
 }
 
@@ -107,8 +106,8 @@ Status Engine::refresh(Shared& shared) {
   Result<Evaluated> evaluated = evaluate(shared.question, store_, std::atomic<bool>(false));
   ++statistics_.evaluations;
   if (!evaluated.ok()) return evaluated.status();
-  shared.answer = std::make_shared<const model::SharedAnswer>(std::move(evaluated->value), answer_bytes_,
-                                                              evaluated->filtered);
+  shared.answer =
+      std::make_shared<const model::SharedAnswer>(std::move(evaluated->value), ledger_, evaluated->filtered);
   shared.index = std::move(evaluated->index);
   shared.subscription = registry_.subscribe(
       wake_subjects(shared.question.query, std::move(evaluated->touched), store_), shared);
@@ -174,24 +173,9 @@ void Engine::use(Shared& shared) {
 }
 
 void Engine::evict() {
-  if (idle_.empty()) return;
-  watch_ledger();  // first, so that no growth after the check is missed
-  while (!idle_.empty() && (idle_.size() > limits_.max_kept_answers || answer_bytes_->exceeded()))
+  while (!idle_.empty() &&
+         (idle_.size() > limits_.max_kept_answers || ledger_->answer_bytes() > limits_.max_answer_bytes))
     forget(*idle_.front());
-}
-
-/// Evicts when kept answers grow beyond the limit. Other threads can render them at any time.
-void Engine::watch_ledger() {
-  if (watches_ledger_) return;
-  answer_bytes_->on_next_excess([guard = guard_] {
-    guard->env.post([guard] {
-      Engine* const engine = guard->engine;
-      if (engine == nullptr) return;
-      engine->watches_ledger_ = false;
-      engine->evict();
-    });
-  });
-  watches_ledger_ = true;
 }
 
 Async<model::Answer> Engine::query(model::Query query, model::Read read, const Meta& meta) {
@@ -247,8 +231,7 @@ struct Engine::Disposal {
 };
 
 Engine::AnswerPtr Engine::make_long_answer(Evaluated& evaluated) {
-  return {new model::SharedAnswer(std::move(evaluated.value), answer_bytes_, evaluated.filtered),
-          Disposal{guard_}};
+  return {new model::SharedAnswer(std::move(evaluated.value), ledger_, evaluated.filtered), Disposal{guard_}};
 }
 
 /// Has a worker evaluate a question. kResourceExhausted.
@@ -267,7 +250,7 @@ Status Engine::launch(Shared& shared, acl::Share share) {
         if (flight->result.ok()) flight->answer = make_long_answer(*flight->result);
       },
       [this, &shared] { land(shared); });
-  if (!status.ok()) return refusal();
+  if (!status.ok()) return in_flight_ >= limit ? refusal() : status;
   ++in_flight_;
   // A queued question may have been answered on the loop. Nothing would supersede that answer once the
   // flight's result has replaced it.
@@ -299,9 +282,21 @@ void Engine::launch_or_queue(Shared& shared) {
 void Engine::launch_queued() {
   while (!to_launch_.empty()) {
     Shared& next = *to_launch_.front();
-    if (!launch(next).ok()) return;
+    Status launched = launch(next);
+    if (!launched.ok() && in_flight_ > 0) return;  // land() tries again
     to_launch_.erase(*std::exchange(next.to_launch, {}));
+    if (!launched.ok()) refuse_waiters(next, std::move(launched));
   }
+}
+
+/// In a later turn, because the callers may ask again at once.
+void Engine::refuse_waiters(Shared& shared, Status why) {
+  std::vector<std::uint64_t> refused;
+  shared.waiters.for_each([&](const Waiter& waiter) { refused.push_back(waiter.id); });
+  statistics_.refused += refused.size();
+  env_.post([guard = guard_, why = std::move(why), refused = std::move(refused)]() mutable {
+    if (Engine* engine = guard->engine) engine->hand_out(why, std::move(refused));
+  });
 }
 
 /// Updates the result of an overtaken flight. Otherwise steady writes would leave only whole evaluations.

@@ -50,8 +50,9 @@ struct Limits {
   /// How long a long query may take, from when it is given to the workers. One that filters is ended then.
   Duration max_evaluation = std::chrono::seconds(30);
   std::size_t max_kept_answers = 1'024;  ///< answers that nobody waits for but that are still true
-  std::size_t max_answer_bytes =
-      64U << 20;  ///< of all answers, with their rendered forms: over it none is kept
+  /// Of all answers, with their small rendered forms. Over it, those without waiters are evicted.
+  std::size_t max_answer_bytes = 64U << 20;
+  std::size_t max_form_bytes = 64U << 20;  ///< of the large rendered forms of all answers
 };
 
 /// Counters for metrics. Grow only, but for those that say how many there are.
@@ -138,12 +139,12 @@ class Engine {
   void keep(Shared& shared);
   void use(Shared& shared);
   void evict();
-  void watch_ledger();
   void invalidate();
 
   Status launch(Shared& shared, acl::Share share = acl::Share::kWhole);
   void launch_or_queue(Shared& shared);
   void launch_queued();
+  void refuse_waiters(Shared& shared, Status why);
   void land(Shared& shared);
   void catch_up_with(Flight& flight, Shared& shared);
   AnswerPtr make_long_answer(Evaluated& evaluated);
@@ -180,14 +181,13 @@ class Engine {
   Duration restore_time_{};
   std::size_t in_flight_ = 0;  // evaluations that workers have
   Statistics statistics_;
-  const std::shared_ptr<MemoryLedger> answer_bytes_;
+  const std::shared_ptr<MemoryLedger> ledger_;
   state::WatchRegistry registry_;
   std::unordered_map<std::string_view, std::shared_ptr<Shared>> shared_;  ///< by their canonical forms
   std::list<Shared*> idle_;  ///< kept though nobody waits, the longest unused first
-  bool watches_ledger_ = false;
   std::list<Shared*> to_wake_;
   bool wake_posted_ = false;
-  std::list<Shared*> to_launch_;    ///< those with waiters for whom there was no worker
+  std::list<Shared*> to_launch_;    ///< waiting for a worker, in order of arrival
   std::vector<Flight*> recording_;  ///< the flights that were launched with Flight::changes
   const std::unique_ptr<Waiters> waiters_;
   std::uint64_t next_waiter_ = 1;

@@ -162,6 +162,17 @@ TEST_CASE("too many long queries are refused, but not those who wait already", "
   REQUIRE(rows(world.ask(other)) == kMany);
 }
 
+TEST_CASE("a blocking query that can get no worker is refused", "[server][long-query][blocking]") {
+  World world({.max_long_queries = 0});
+  const model::Query names = model::ListKeys{};
+  Waiting watcher(world, names, world.ask(names)->meta.index + 1'000, 5s);
+  for (char c = 'a'; c < 'k'; ++c) REQUIRE(world.put(std::string(1U << 20, c)).ok());  // makes it long
+  world.simulation.run_for(10s);
+  REQUIRE(watcher.result.has_value());
+  CHECK(watcher.result->status().code() == Code::kResourceExhausted);
+  CHECK(world.server->query_statistics().waiting == 0);
+}
+
 TEST_CASE("answers that wait to be freed do not block evaluations", "[server][long-query][blocking]") {
   BigWorld world({.max_long_queries = 2});
   const Index index = world.ask(kRecurse)->meta.index;

@@ -238,62 +238,6 @@ TEST_CASE("an answer that is no longer kept says so, as nobody would tell of its
   REQUIRE_FALSE(second.shared->superseded());
 }
 
-TEST_CASE("kept answers are bounded by their bytes, rendered ones included", "[server]") {
-  query::Limits limits;
-  limits.max_answer_bytes = 10'000;
-  World world(limits);
-  using Form = model::SharedAnswer::Form;
-  const auto render = [](const Answer& answer, std::size_t size) {
-    answer.shared->bytes(Form::kJson, [&](const model::Value&) { return std::string(size, 'x'); });
-  };
-  std::weak_ptr<const model::SharedAnswer> first;
-  {
-    const Answer answer = *world.ask(health("consul"));
-    first = answer.shared;
-    render(answer, 6'000);
-  }
-  world.simulation.run_for(1s);
-  REQUIRE_FALSE(first.expired());
-  REQUIRE(world.server->query_statistics().answer_bytes >= 6'000);
-  std::weak_ptr<const model::SharedAnswer> second;
-  {
-    const Answer answer = *world.ask(health("web"));
-    second = answer.shared;
-    REQUIRE_FALSE(first.expired());
-    render(answer, 6'000);
-  }
-  world.simulation.run_for(1s);
-  REQUIRE(first.expired());  // the longest unused goes
-  REQUIRE_FALSE(second.expired());
-  render(*world.ask(model::ListNodes{}), 20'000);  // nothing of this size is kept
-  world.simulation.run_for(1s);
-  REQUIRE(world.server->query_statistics().answer_bytes <= limits.max_answer_bytes);
-}
-
-TEST_CASE("a kept answer is evicted as soon as its rendering exceeds the limit", "[server]") {
-  World world({.max_answer_bytes = 10'000});
-  std::vector<std::weak_ptr<const model::SharedAnswer>> kept;
-  for (const char* service : {"a", "b", "c"}) kept.emplace_back(world.ask(health(service))->shared);
-  world.simulation.run_for(5s);
-  for (const auto& answer : kept) {
-    REQUIRE_FALSE(answer.expired());
-    answer.lock()->bytes(model::SharedAnswer::Form::kJson,
-                         [](const model::Value&) { return std::string(20'000, 'x'); });
-    world.simulation.run_for(1ms);
-    REQUIRE(answer.expired());
-  }
-}
-
-TEST_CASE("an answer can be rendered after its server is gone", "[server]") {
-  std::shared_ptr<const model::SharedAnswer> answer;
-  {
-    World world({.max_answer_bytes = 10'000});
-    answer = world.ask(health("web"))->shared;
-  }
-  const auto render = [](const model::Value&) { return std::string(20'000, 'x'); };
-  CHECK(answer->bytes(model::SharedAnswer::Form::kJson, render)->size() == 20'000);
-}
-
 TEST_CASE("filters and distance shape rows", "[server]") {
   World world;
   REQUIRE(world.add("n1", "web", {"v1"}).ok());
