@@ -130,9 +130,34 @@ def pipelining_flood(world):
 @abuse(alone=True)
 def slow_readers(world):
     """A byte a second of answers of 30 MB, each another one: old ones are cut off before they take the memory."""
+    store_large_values(world)
+    read_slowly(world)
+
+
+def store_large_values(world):
     for number in range(45):
         expect("filling", world.ask("PUT", f"/v1/kv/{'p' * 100}/{number}", b"x" * 500_000)[0] == 200)
-    read_slowly(world)
+
+
+@abuse(alone=True)
+def slow_readers_of_watch_streams(world):
+    """The same with lines of 30 MB."""
+    store_large_values(world)
+    read_slowly(world, b"/v1/watch?path=/v1/kv/%b%%3Frecurse")
+
+
+@abuse(alone=True)
+def blocking_queries_on_large_results(world):
+    """Blocking queries do not keep the JSON that other reads have rendered from their results."""
+    store_large_values(world)
+    waiting = [world.raw() for _ in range(50)]
+    for number, connection in enumerate(waiting):
+        connection.sendall(b"GET /v1/kv/%b?recurse&index=999999999 HTTP/1.1\r\nHost: a\r\n\r\n" % (b"p" * number))
+    eventually("the queries wait", lambda: world.metric("rpc.queries_waiting") >= len(waiting))
+    for number in range(len(waiting)):
+        expect("a read", world.ask("GET", f"/v1/kv/{'p' * number}?recurse")[0] == 200)
+        world.bounded(320)
+    close_all(waiting)
 
 
 @abuse(alone=True)
@@ -145,11 +170,11 @@ def slow_readers_of_many_keys(world):
     read_slowly(world)
 
 
-def read_slowly(world):
+def read_slowly(world, target=b"/v1/kv/%b?recurse"):
     world.start_polite()
     readers = [world.raw(receive_buffer=4096) for _ in range(100)]
     for number, reader in enumerate(readers):
-        reader.sendall(b"GET /v1/kv/" + b"p" * number + b"?recurse HTTP/1.1\r\nHost: a\r\n\r\n")
+        reader.sendall(b"GET " + target % (b"p" * number) + b" HTTP/1.1\r\nHost: a\r\n\r\n")
     begun = time.monotonic()
 
     def read_a_byte():

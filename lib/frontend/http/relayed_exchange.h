@@ -27,6 +27,9 @@ class RelayedExchange : public http1::Exchange {
   void write(http1::Body&& piece, UniqueFunction<void(Status)> done) override {
     stream_->write(std::move(piece), std::move(done));
   }
+  void reserve(std::size_t bytes, UniqueFunction<void(Status)> done) override {
+    stream_->reserve(bytes, std::move(done));
+  }
   void finish() override {
     std::move(*stream_).finish();
     end();

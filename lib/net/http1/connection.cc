@@ -450,7 +450,8 @@ void Connection::send(Response&& response) {
   if (is_refusal(response.status)) has_share_ = false;
   if (!end_waiting()) return;
   phase_ = Phase::kAnswering;
-  if (response.body.size() > kSlice && !server_->has_room_to_send(response.body.view(), has_share_)) {
+  if (response.body.size() > kSlice &&
+      !server_->has_room_to_send(Download::of(response.body.view()), has_share_)) {
     response = text_response(503, kNoRoomToSend);
   }
   // A small response proves nothing, since some routes ignore the token.
@@ -501,10 +502,7 @@ void Connection::write_slice() {
   if (!slice.empty()) pieces[count++] = slice;
   if (body_sent_ + slice.size() == body_.size() && !tail_.empty()) pieces[count++] = tail_;
   body_sent_ += slice.size();
-  if (out_link_.linked()) {
-    server_->sends_on(out_link_);
-    slice_begun_ = server_->now;
-  }
+  if (out_link_.linked() || reserved_ > 0) server_->sends_on(*this);
   writing_ = true;
   wait_for(Wait::kWrite);
   stream_->write(std::span(pieces.data(), count), [this](const Status& status) { on_written(status); });
@@ -524,11 +522,13 @@ void Connection::on_written(const Status& status) {
 }
 
 void Connection::forget_body() {
+  if (reserved_ > 0) out_link_.unlink();  // a stream that waits for its handler is not slow
   if (out_link_.linked()) server_->sent(out_link_, body_.view());
   body_ = {};
 }
 
 void Connection::answered() {
+  server_->release_reservation(*this);
   server_->give_back(std::move(out_));
   out_.clear();
   if (!keep_alive_) return linger();
@@ -553,6 +553,12 @@ void Connection::write(Body&& piece, UniqueFunction<void(Status)> done) {
   } else {
     write_piece();
   }
+}
+
+void Connection::reserve(std::size_t bytes, UniqueFunction<void(Status)> done) {
+  const Status status = stream_ ? server_->reserve(*this, bytes) : Status();
+  if (reserved_ > 0 && writing_ && stream_) server_->sends_on(*this);
+  if (done) done(status);
 }
 
 void Connection::write_piece() {
@@ -593,6 +599,7 @@ void Connection::end_stream() {
 }
 
 void Connection::linger() {
+  server_->release_reservation(*this);
   in_.release(server_->buffers);
   note_memory();
   if (client_gone_) return close();

@@ -37,6 +37,7 @@ class Connection final : public Exchange, public Supervised {
   void send(Response&& response) override;
   void start_stream(Response&& head) override;
   void write(Body&& piece, UniqueFunction<void(Status)> done) override;
+  void reserve(std::size_t bytes, UniqueFunction<void(Status)> done) override;
   void finish() override;
   void abandon() noexcept override;
   void on_disconnect(UniqueFunction<void()> callback) override;

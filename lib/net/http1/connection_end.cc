@@ -36,6 +36,7 @@ void Connection::close() {
   end_anonymous();
   forget_request();
   forget_body();
+  server_->release_reservation(*this);
   in_.release(server_->buffers);
   note_memory();
   server_->left(*this, address_);

@@ -8,6 +8,7 @@
 /// Threads: the loop's only, all of it.
 
 #include <cassert>
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -19,6 +20,10 @@
 #include "lib/net/http1/message.h"
 
 namespace discovery::http1 {
+
+/// How much of a body is written at once: the write timeout counts for each slice. A longer body is a large
+/// response under ServerOptions::max_outgoing_bytes.
+inline constexpr std::size_t kSlice = 256U << 10;
 
 /// Somebody who wants to know when a connection ends, whatever it did meanwhile.
 class EndListener {
@@ -43,6 +48,10 @@ class Exchange {
   /// Sends the head and says that the body comes by write(); `response.body` is the first piece.
   virtual void start_stream(Response&& head) = 0;
   virtual void write(Body&& piece, UniqueFunction<void(Status)> done) = 0;
+  /// The default is for exchanges without a connection. Zero bytes come without `done`.
+  virtual void reserve(std::size_t /*bytes*/, UniqueFunction<void(Status)> done) {
+    if (done) done({});
+  }
   virtual void finish() = 0;
   /// Nobody will answer.
   virtual void abandon() noexcept = 0;
@@ -78,6 +87,14 @@ class ResponseStream {
   void write(Body piece, UniqueFunction<void(Status)> done) {
     exchange_->write(std::move(piece), std::move(done));
   }
+  /// Counts `bytes` that the caller holds for this stream as a large response, instead of any reserved
+  /// before. Meanwhile the stream can be closed if its client is slow. Calls `done`, possibly at once;
+  /// kResourceExhausted: there is no room, and nothing is reserved. One call at a time, also during a write.
+  /// Destroying the stream drops `done`. REQUIRES: bytes > 0.
+  void reserve(std::size_t bytes, UniqueFunction<void(Status)> done) {
+    exchange_->reserve(bytes, std::move(done));
+  }
+  void release_reservation() { exchange_->reserve(0, nullptr); }
   /// The answer is complete. Not while a write is under way.
   void finish() && { std::exchange(exchange_, nullptr)->finish(); }
   /// As Responder::on_disconnect().

@@ -39,6 +39,7 @@ class Relay::RelayedExchange final : public Exchange, public std::enable_shared_
     std::exchange(on_disconnect_, nullptr);
     std::exchange(on_confirmed_, nullptr);
     std::exchange(on_written_, nullptr);
+    std::exchange(on_reserved_, nullptr);
     std::exchange(on_body_, nullptr);
   }
 
@@ -68,6 +69,17 @@ class Relay::RelayedExchange final : public Exchange, public std::enable_shared_
       stream_->write(std::move(piece), [this](Status status) {
         loop_.send_to_main([self = shared_from_this(), status = std::move(status)] {
           if (self->on_written_) std::exchange(self->on_written_, nullptr)(status);
+        });
+      });
+    });
+  }
+  void reserve(std::size_t bytes, UniqueFunction<void(Status)> done) override {
+    if (bytes == 0) return to_serving_loop([this] { stream_->release_reservation(); });
+    on_reserved_ = std::move(done);
+    to_serving_loop([this, bytes] {
+      stream_->reserve(bytes, [this](Status status) {
+        loop_.send_to_main([self = shared_from_this(), status = std::move(status)] {
+          if (self->on_reserved_) std::exchange(self->on_reserved_, nullptr)(status);
         });
       });
     });
@@ -153,6 +165,7 @@ class Relay::RelayedExchange final : public Exchange, public std::enable_shared_
   base::ListLink<RelayedExchange> link_{this};
   UniqueFunction<void()> on_disconnect_;
   UniqueFunction<void(Status)> on_written_;
+  UniqueFunction<void(Status)> on_reserved_;
   BodyCallback on_body_;
   ClientCallback on_confirmed_;
   bool streaming_ = false;

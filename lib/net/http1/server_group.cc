@@ -84,25 +84,26 @@ ServerGroup::Upload ServerGroup::upload_to_cut(std::size_t limit, const Supervis
   return uploads_.front().holder == spared ? *std::next(uploads_.begin()) : uploads_.front();
 }
 
-bool ServerGroup::fits_download(std::string_view body, std::size_t limit) {
+bool ServerGroup::fits_download(Download download, std::size_t limit) {
   const std::lock_guard lock(mutex_);
-  return download_bytes_ == 0 || senders_.contains(body.data()) || download_bytes_ + body.size() <= limit;
+  return download_bytes_ == 0 || senders_.contains(download.identity) ||
+         download_bytes_ + download.bytes <= limit;
 }
 
-std::size_t ServerGroup::begin_download(std::string_view body) {
+std::size_t ServerGroup::begin_download(Download download) {
   const std::lock_guard lock(mutex_);
-  if (++senders_[body.data()] > 1) return 0;
-  download_bytes_ += body.size();
-  return body.size();
+  if (++senders_[download.identity] > 1) return 0;
+  download_bytes_ += download.bytes;
+  return download.bytes;
 }
 
-std::size_t ServerGroup::end_download(std::string_view body) {
+std::size_t ServerGroup::end_download(Download download) {
   const std::lock_guard lock(mutex_);
-  const auto found = senders_.find(body.data());
+  const auto found = senders_.find(download.identity);
   if (--found->second > 0) return 0;
   senders_.erase(found);
-  download_bytes_ -= body.size();
-  return body.size();
+  download_bytes_ -= download.bytes;
+  return download.bytes;
 }
 
 }  // namespace discovery::http1

@@ -17,6 +17,14 @@ namespace discovery::http1 {
 class ServerState;
 class Supervised;
 
+/// Memory that is held for a client. Downloads with the same identity count once.
+struct Download {
+  static Download of(std::string_view body) { return {body.data(), body.size()}; }
+
+  const void* identity;
+  std::size_t bytes;
+};
+
 /// The accounts that make ServerOptions' limits hold across servers on several event loops. Small requests
 /// do not touch them. Threads: safe, but the servers must be destroyed together, while none runs.
 class ServerGroup {
@@ -84,12 +92,12 @@ class ServerGroup {
   /// The oldest upload but `spared` if several hold more than `limit` bytes; else an empty one.
   Upload upload_to_cut(std::size_t limit, const Supervised* spared);
 
-  /// \name Large responses. A body that several connections send counts once.
+  /// \name Large responses
   /// @{
-  bool fits_download(std::string_view body, std::size_t limit);
+  bool fits_download(Download download, std::size_t limit);
   /// These two return the bytes by which the total has changed.
-  std::size_t begin_download(std::string_view body);
-  std::size_t end_download(std::string_view body);
+  std::size_t begin_download(Download download);
+  std::size_t end_download(Download download);
   /// @}
 
  private:
@@ -101,7 +109,7 @@ class ServerGroup {
   std::unordered_map<std::string, Origin> origins_;
   std::list<Upload> uploads_;  // oldest first
   std::unordered_map<const Supervised*, std::list<Upload>::iterator> upload_of_;
-  std::unordered_map<const char*, std::size_t> senders_;
+  std::unordered_map<const void*, std::size_t> senders_;
   std::size_t upload_bytes_ = 0, download_bytes_ = 0;
 };
 

@@ -187,9 +187,9 @@ void ServerState::make_room_for_incoming(const Supervised* spared) {
   }
 }
 
-bool ServerState::has_room_to_send(std::string_view body, bool has_share) {
+bool ServerState::has_room_to_send(Download download, bool has_share) {
   const auto make_room = [has_share](ServerState& server) { return server.cut_slow_download(has_share); };
-  while (!group.fits_download(body, options.max_outgoing_bytes / (has_share ? 1 : 2))) {
+  while (!group.fits_download(download, options.max_outgoing_bytes / (has_share ? 1 : 2))) {
     if (make_room(*this)) continue;
     ++counters.refused_answers;
     ask_others(make_room, [] {});  // makes room for the client's retry
@@ -211,12 +211,33 @@ bool ServerState::cut_slow_download(bool has_share) {
 
 void ServerState::sends(base::ListLink<Supervised>& link, std::string_view body) {
   outgoing_.push_back(link);
-  counters.outgoing_bytes += group.begin_download(body);
+  counters.outgoing_bytes += group.begin_download(Download::of(body));
+}
+
+void ServerState::sends_on(Supervised& sender) {
+  outgoing_.push_back(sender.out_link_);
+  sender.slice_begun_ = now;
 }
 
 void ServerState::sent(base::ListLink<Supervised>& link, std::string_view body) {
   link.unlink();
-  counters.outgoing_bytes -= group.end_download(body);
+  counters.outgoing_bytes -= group.end_download(Download::of(body));
+}
+
+Status ServerState::reserve(Supervised& stream, std::size_t bytes) {
+  release_reservation(stream);
+  if (bytes == 0) return {};
+  const Download download{&stream, bytes};
+  if (!has_room_to_send(download, stream.has_share_)) return {Code::kResourceExhausted, kNoRoomToSend};
+  counters.outgoing_bytes += group.begin_download(download);
+  stream.reserved_ = bytes;
+  return {};
+}
+
+void ServerState::release_reservation(Supervised& stream) {
+  if (stream.reserved_ == 0) return;
+  stream.out_link_.unlink();
+  counters.outgoing_bytes -= group.end_download({&stream, std::exchange(stream.reserved_, 0)});
 }
 
 void ServerState::report_empty() {

@@ -22,9 +22,6 @@
 
 namespace discovery::http1 {
 
-/// How much of a body is written at once: the write timeout counts for each slice.
-inline constexpr std::size_t kSlice = 256U << 10;
-
 inline constexpr const char* kNoRoomToSend =
     "Too many large responses are being sent, please try again later";
 inline constexpr const char* kNoMemory = "Not enough memory for this request";
@@ -105,11 +102,14 @@ class ServerState {
   }
   /// Whether a large answer may go out. Cuts slow ones off to make room for it. Without a share, it must fit
   /// in half of the limit.
-  bool has_room_to_send(std::string_view body, bool has_share);
+  bool has_room_to_send(Download download, bool has_share);
   /// A large answer begins to go out, goes on to its next slice, and ends.
   void sends(base::ListLink<Supervised>& link, std::string_view body);
-  void sends_on(base::ListLink<Supervised>& link) { outgoing_.push_back(link); }
+  void sends_on(Supervised& sender);
   void sent(base::ListLink<Supervised>& link, std::string_view body);
+  /// Implements ResponseStream::reserve(). The stream can be cut off from sends_on() until it unlinks itself.
+  Status reserve(Supervised& stream, std::size_t bytes);
+  void release_reservation(Supervised& stream);
 
   /// After std::bad_alloc: makes some memory free, with which the rest of a turn and an answer can be made.
   void free_reserve() noexcept { reserve_.reset(); }

@@ -59,6 +59,7 @@ class Supervised {
   Transfer transfers_ = Transfer::kNone;  ///< see ServerState::expose()
   bool has_share_ = false;                ///< its latest request has credentials, and was not refused
   std::size_t held_ = 0;                  ///< its share of ServerCounters::incoming_bytes
+  std::size_t reserved_ = 0;              ///< see ResponseStream::reserve()
 };
 
 }  // namespace discovery::http1

@@ -239,6 +239,7 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
     end_anonymous();
     take_request();
     release_body();
+    server_->release_reservation(*this);
     if (!has_responder_) return destroy();
     ++server_->counters.disconnects;
     notify_soon();
@@ -284,6 +285,11 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
       send_more();
     }
     if (!open_ || !sending_) notify_soon();
+  }
+  void reserve(std::size_t bytes, UniqueFunction<void(Status)> done) override {
+    const Status status = open_ ? server_->reserve(*this, bytes) : Status();
+    if (reserved_ > 0 && sending_ && open_) server_->sends_on(*this);
+    if (done) done(status);
   }
   void read_body(http1::BodyCallback done) override {
     if (server_ == nullptr) return;
@@ -429,7 +435,8 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
     const auto within_allowance = [&] {
       return connection_->allowance_used_ + response.body.size() <= kResponseAllowanceBytes;
     };
-    if (!within_allowance() && !server_->has_room_to_send(response.body.view(), has_share_))
+    if (!within_allowance() &&
+        !server_->has_room_to_send(http1::Download::of(response.body.view()), has_share_))
       response = http1::text_response(503, http1::kNoRoomToSend);
     if (!send_head(response)) return;
     const bool budgeted = !within_allowance();
@@ -475,12 +482,11 @@ class HandlerExchange final : public http1::Exchange, public http1::Supervised {
     if (sending_) session().send_borrowed(id_, slice);
     if (complete_ && body_sent_ == body_.size() && next_piece_.empty()) session().finish(id_);
     wait_for(sending_ || complete_ ? Wait::kWrite : Wait::kNothing);
-    if (!out_link_.linked()) return;
-    server_->sends_on(out_link_);
-    slice_begun_ = server_->now;
+    if (out_link_.linked() || (reserved_ > 0 && sending_)) server_->sends_on(*this);
   }
 
   void release_body() {
+    if (reserved_ > 0) out_link_.unlink();  // a stream that waits for its handler is not slow
     if (out_link_.linked()) server_->sent(out_link_, body_.view());
     if (connection_ != nullptr) connection_->allowance_used_ -= std::exchange(allowance_used_, 0);
     std::exchange(body_, {});  // assignment would keep the capacity

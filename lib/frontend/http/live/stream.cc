@@ -13,6 +13,8 @@ namespace {
 
 /// Smaller pieces are joined into writes of about this size. A larger one is sent without a copy.
 constexpr std::size_t kLargePiece = 32U << 10;
+/// Retry interval for a line that had no room.
+constexpr Duration kRetry = std::chrono::seconds(1);
 
 http1::ResponseStream begin_lines(Reply reply) {
   http1::Response head = reply.response();
@@ -53,15 +55,29 @@ struct Stream::Watch final : WatchSource::Viewer {
   }
   void on_evicted() override { stream.erase(number); }
 
+  /// The start of a version's line, after the end of an outage that refuse() has reported.
+  std::string begin_line() {
+    if (std::exchange(refused_bytes, 0) == 0) return line_start(number);
+    return trouble_line(number, {}) + line_start(number);
+  }
+
   Stream& stream;
   const std::uint32_t number;
   const std::shared_ptr<WatchSource> source;
   std::uint64_t seen;         ///< the version that was sent last
   std::uint64_t trouble = 0;  ///< the number of the error that was sent last
+  /// The size of a line that had no room, if the client has been told of that outage; else 0.
+  std::size_t refused_bytes = 0;
   bool rendering = false;
   Queue* queue = nullptr;
   Queue::iterator place{};
   base::Lifetime lifetime{};
+};
+
+struct Stream::Rendering {
+  Watch& watch;
+  base::Lifetime::Token alive;  ///< of `watch`
+  WatchSource::Piece piece;
 };
 
 Stream::Stream(Context& context, Reply reply, UniqueFunction<void(WatchSource&)> released)
@@ -126,7 +142,10 @@ void Stream::beat() {
 
 void Stream::send() {
   if (std::exchange(sending_, true)) return;
-  if (unsent_.empty()) gather();
+  if (unsent_.empty()) {
+    if (!rendering_ && std::exchange(has_reservation_, false)) out_.release_reservation();
+    gather();
+  }
   if (unsent_.empty()) {
     sending_ = false;
     return;
@@ -158,14 +177,16 @@ void Stream::gather(Watch& watch, std::string& text) {
   const WatchSource::Trouble& trouble = watch.source->trouble();
   if (std::exchange(watch.trouble, trouble.number) != trouble.number) {
     text += trouble_line(watch.number, trouble);
+    watch.refused_bytes = 0;
     if (trouble.ended) return erase(watch.number);
   }
   std::optional<WatchSource::Piece> piece = watch.source->next(watch.seen);
   if (!piece) return;
-  if (piece->render) return rendering_ ? enqueue(watch, deferred_) : render(watch, *std::move(piece));
+  if (piece->render)
+    return rendering_ ? enqueue(watch, deferred_) : begin_rendering(watch, *std::move(piece));
   watch.seen = piece->version;
   enqueue(watch, ready_);  // there may be further versions
-  text += line_start(watch.number);
+  text += watch.begin_line();
   if (piece->text->size() > kLargePiece) {
     unsent_.emplace_back(std::move(piece->text));
   } else {
@@ -173,29 +194,75 @@ void Stream::gather(Watch& watch, std::string& text) {
   }
 }
 
-void Stream::render(Watch& watch, WatchSource::Piece piece) {
-  rendering_ = watch.rendering = true;
+void Stream::begin_rendering(Watch& watch, WatchSource::Piece piece) {
+  watch.rendering = true;
+  rendering_ = std::make_unique<Rendering>(Rendering{watch, watch.lifetime.token(), std::move(piece)});
+  // Posted, because a busy pool completes the work inside the call. A refused line needs its room before it
+  // is rendered again.
+  context_.env.post(
+      lifetime_.guard([this, bytes = watch.refused_bytes] { reserve(bytes, &Stream::render); }));
+}
+
+void Stream::reserve(std::size_t bytes, void (Stream::*then)()) {
+  if (bytes <= http1::kSlice) return (this->*then)();
+  has_reservation_ = true;
+  out_.reserve(bytes, [this, bytes, then](const Status& status) {
+    status.ok() ? (this->*then)() : refuse(bytes, status);
+  });
+}
+
+void Stream::render() {
   const auto text = std::make_shared<std::string>();
-  auto finish = [this, &watch, alive = watch.lifetime.token(), text,
-                 version = piece.version](const Status& status) {
-    rendering_ = false;
-    if (alive.expired()) return send();
-    watch.rendering = false;
-    if (status.ok()) {
-      watch.seen = version;
-      unsent_.emplace_back(line_start(watch.number));
-      unsent_.emplace_back(context_.renderings->freed_by_worker(text));
-      enqueue(watch, ready_);
-    } else {
-      unsent_.emplace_back(trouble_line(watch.number, {1, status.message(), http_status(status), true}));
-      erase(watch.number);
+  context_.renderings->run([text, make = std::move(rendering_->piece.render)] { *text = make(); },
+                           lifetime_.guard([this, text](const Status& status) {
+                             if (!status.ok()) return fail(status);
+                             rendering_->piece.text = context_.renderings->freed_by_worker(
+                                 std::make_shared<const std::string>(std::move(*text)));
+                             reserve(rendering_->piece.text->size(), &Stream::deliver);
+                           }));
+}
+
+void Stream::deliver() {
+  WatchSource::Piece piece = std::move(rendering_->piece);
+  if (Watch* const watch = end_rendering()) {
+    watch->seen = piece.version;
+    unsent_.emplace_back(watch->begin_line());
+    unsent_.emplace_back(std::move(piece.text));
+    enqueue(*watch, ready_);
+  }
+  send();
+}
+
+void Stream::refuse(std::size_t bytes, const Status& why) {
+  if (Watch* const watch = end_rendering()) {
+    if (std::exchange(watch->refused_bytes, bytes) == 0)
+      unsent_.emplace_back(trouble_line(watch->number, {1, why.message(), 503}));
+    if (!retry_) retry_ = context_.env.make_timer();
+    if (refused_.empty()) {
+      retry_->start(kRetry, [this] {
+        while (!refused_.empty()) enqueue(*refused_.front(), ready_);
+        send();
+      });
     }
-    send();
-  };
-  // Posted, because a busy pool completes the work inside the call.
-  context_.env.post(lifetime_.guard([this, text, make = std::move(piece.render), finish]() mutable {
-    context_.renderings->run([text, make = std::move(make)] { *text = make(); }, lifetime_.guard(finish));
-  }));
+    enqueue(*watch, refused_);
+  }
+  send();
+}
+
+void Stream::fail(const Status& why) {
+  if (const Watch* const watch = end_rendering()) {
+    unsent_.emplace_back(trouble_line(watch->number, {1, why.message(), http_status(why), true}));
+    erase(watch->number);
+  }
+  send();
+}
+
+/// Returns null if the watch has been removed meanwhile.
+Stream::Watch* Stream::end_rendering() {
+  const std::unique_ptr<Rendering> ended = std::move(rendering_);
+  if (ended->alive.expired()) return nullptr;
+  ended->watch.rendering = false;
+  return &ended->watch;
 }
 
 }  // namespace discovery::http::live

@@ -29,6 +29,8 @@ namespace live {
 ///     an empty line                          a heartbeat
 ///
 /// Lines are made only when the client has taken the previous ones, so nothing queues up for a slow client.
+/// A large line counts toward the server's memory for large responses. Without room for it, its watch reports
+/// an outage and tries again.
 ///
 /// Threads: the loop's. Blocks: never. The context outlives it.
 class Stream {
@@ -63,13 +65,20 @@ class Stream {
 
  private:
   struct Watch;
+  struct Rendering;
   using Queue = std::list<Watch*>;
 
   void enqueue(Watch& watch, Queue& queue);
   static void dequeue(Watch& watch);
   void gather();
   void gather(Watch& watch, std::string& text);
-  void render(Watch& watch, WatchSource::Piece piece);
+  void begin_rendering(Watch& watch, WatchSource::Piece piece);
+  void reserve(std::size_t bytes, void (Stream::*then)());
+  void render();
+  void deliver();
+  void refuse(std::size_t bytes, const Status& why);
+  void fail(const Status& why);
+  Watch* end_rendering();
 
   Context& context_;
   const std::string id_;
@@ -78,8 +87,11 @@ class Stream {
   std::map<std::uint32_t, std::unique_ptr<Watch>> watches_;
   Queue ready_;     // watches with news
   Queue deferred_;  // watches whose next piece needs the worker
+  Queue refused_;   // watches that wait for `retry_`
+  std::unique_ptr<env::Timer> retry_;
   std::deque<http1::Body> unsent_;
-  bool rendering_ = false;  // one piece at a time is made on a worker
+  std::unique_ptr<Rendering> rendering_;  // one piece at a time is made on a worker
+  bool has_reservation_ = false;
   bool sending_ = false;
   Duration write_began_{};
   base::Lifetime lifetime_;

@@ -3,6 +3,7 @@
 
 #include <memory>
 #include <new>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -197,6 +198,31 @@ TEST_CASE("large answers that go out share their memory, and slow clients go fir
   const auto served = world.ask("/3");
   CHECK(is_answered(*served, "200"));
   CHECK(bodies(served->received).at(0).size() == 700'000);
+  CHECK(it.server->counters().cut_outgoing == 1);
+  CHECK(it.server->counters().outgoing_bytes == 0);
+}
+
+TEST_CASE("a stream with a reservation is closed only while its client is slow") {
+  LargeAnswers world;
+  ServerWorld& it = world.it;
+  std::optional<ResponseStream> stream;
+  auto usual = std::exchange(it.handler.answer, [&](Request&, Responder responder) {
+    stream.emplace(std::move(responder).start_stream({}));
+  });
+  const auto slow = world.ask_and_wait("/stream");
+  it.handler.answer = std::move(usual);
+  const auto reserve = [&] { stream->reserve(700'000, [](const Status& status) { REQUIRE(status.ok()); }); };
+  reserve();
+  stream->write("small", [](const Status&) {});
+  it.run(seconds(3));
+  CHECK(is_answered(*world.ask("/1"), "503"));
+
+  stream->release_reservation();
+  stream->write(std::string(700'000, 'x'), [](const Status&) {});
+  it.run(seconds(3));
+  reserve();  // for the piece after the one that is stuck
+  it.run(seconds(3));
+  CHECK(is_answered(*world.ask("/2"), "200"));
   CHECK(it.server->counters().cut_outgoing == 1);
   CHECK(it.server->counters().outgoing_bytes == 0);
 }

@@ -283,6 +283,34 @@ TEST_CASE("streams count toward the memory budgets", "[http2]") {
   CHECK(slow.closed == NGHTTP2_CANCEL);
 }
 
+TEST_CASE("a streamed response with a reservation is reset only while its client is slow", "[http2]") {
+  Multiplexed it({.max_outgoing_bytes = 3'000'000});
+  const auto reserve = [](http1::ResponseStream& stream) {
+    Code code = Code::kInternal;
+    stream.reserve(2'000'000, [&](const Status& status) { code = status.code(); });
+    return code;
+  };
+  auto& slow = it.ask();
+  slow.reads = false;
+  http1::ResponseStream first = it.take().start_stream({});
+  it.ask();
+  http1::ResponseStream second = it.take().start_stream({});
+  REQUIRE(reserve(first) == Code::kOk);
+  REQUIRE(reserve(first) == Code::kOk);
+  first.write("small", [](const Status&) {});
+  it.run(std::chrono::seconds(3));
+  CHECK(reserve(second) == Code::kResourceExhausted);
+  CHECK(it.counters().outgoing_bytes == 2'000'000);
+
+  first.write(std::string(2'000'000, 'x'), [](const Status&) {});
+  it.run(std::chrono::seconds(3));
+  CHECK(reserve(second) == Code::kOk);
+  it.run();
+  CHECK(slow.closed == NGHTTP2_CANCEL);
+  second.release_reservation();
+  CHECK(it.counters().outgoing_bytes == 0);
+}
+
 TEST_CASE_METHOD(Multiplexed, "shutdown lets open streams complete", "[http2]") {
   auto& stream = ask();
   bool done = false;

@@ -1,0 +1,92 @@
+// Large lines of watch streams under the server's memory limit for large responses.
+
+#include <chrono>
+#include <memory>
+#include <string>
+
+#include <catch2/catch.hpp>
+
+#include "tests/unit/agent/remote/world.h"
+#include "tests/unit/net/http1/server_world.h"
+
+namespace discovery::remote {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// The agent also serves a port with room for one line of the tree "big/".
+struct TightWorld : testing::RemoteWorld {
+  TightWorld() {
+    server.serve(*machine.listen(endpoint, {}));
+    for (const char* key : {"big/1", "big/2"}) put(key, std::string(300'000, 'x'));
+  }
+
+  std::unique_ptr<http1::RawClient> open(bool reads, const std::string& more_paths = "") {
+    auto stream = std::make_unique<http1::RawClient>(client, endpoint);
+    stream->read_on = reads;
+    stream->send("GET /v1/watch?path=/v1/kv/big/%3Frecurse" + more_paths + " HTTP/1.1\r\nHost: a\r\n\r\n");
+    simulation.run_for(200ms);
+    return stream;
+  }
+
+  const env::Endpoint endpoint{machine.address(), 8700};
+  http1::Server server{machine, {.max_outgoing_bytes = 1'000'000}, agent->http_api()};
+};
+
+bool has(const http1::RawClient& stream, const std::string& text) {
+  return stream.received.find(text) != std::string::npos;
+}
+
+TEST_CASE_METHOD(TightWorld,
+                 "a line without room is an outage of its watch alone, until a slow client is closed") {
+  const auto stalled = open(false);
+  REQUIRE(server.counters().outgoing_bytes > 800'000);
+  const auto waiting = open(true, "&path=/v1/kv/small");
+  CHECK(has(*waiting, R"("status":503})"));
+  CHECK_FALSE(has(*waiting, "big/1"));
+  put("small", "v");
+  put("big/3", "v");
+  simulation.run_for(100ms);
+  CHECK(has(*waiting, R"("Key":"small")"));
+  CHECK_FALSE(has(*waiting, R"("error":null)"));
+
+  simulation.run_for(5s);
+  CHECK(has(*waiting, R"({"watch":1,"error":null})"
+                      "\n"
+                      R"({"watch":1,)"));
+  CHECK(has(*waiting, "big/3"));
+  CHECK(waiting->received.find("\"status\":503") == waiting->received.rfind("\"status\":503"));
+  CHECK_FALSE(waiting->ended);
+  CHECK(server.counters().cut_outgoing == 1);
+  CHECK(server.counters().outgoing_bytes == 0);
+}
+
+TEST_CASE_METHOD(TightWorld, "a stream's room is released when its line is sent or its client leaves") {
+  const auto reader = open(true);
+  CHECK(has(*reader, "big/2"));
+  CHECK(server.counters().outgoing_bytes == 0);
+  const auto stalled = open(false);
+  CHECK(server.counters().outgoing_bytes > 0);
+  stalled->drop();
+  simulation.run_for(1s);
+  CHECK(server.counters().outgoing_bytes == 0);
+  CHECK(server.counters().refused_answers == 0);
+}
+
+TEST_CASE_METHOD(TightWorld, "a library watch reports a refused change, and then gets it") {
+  Options tight = options();
+  tight.urls = {"http://" + machine.address() + ":8700"};
+  const auto remote = testing::connect(client, tight);
+  testing::Seen seen;
+  const auto watch = remote->watch(model::ListKeysWithValues{"big/"}, {}, seen);
+  REQUIRE(run_until([&] { return !seen.answers.empty(); }, 1s));
+  const auto stalled = open(false);
+  put("big/3", std::string(300'000, 'y'));
+  REQUIRE(run_until([&] { return !seen.errors.empty(); }, 500ms));
+  CHECK(seen.errors.back().code() == Code::kUnavailable);
+  CHECK(seen.rows() == 2);
+  CHECK(run_until([&] { return seen.rows() == 3; }, 5s));
+}
+
+}  // namespace
+}  // namespace discovery::remote
