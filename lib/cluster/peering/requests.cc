@@ -37,10 +37,12 @@ Async<model::Outcome> with_token_consumed(Async<model::Outcome> write) {
   return Async<model::Outcome>::pending([write = std::move(write)](auto done) mutable {
     write.then([done = std::move(done)](Result<model::Outcome> result) mutable {
       if (result.ok()) return done(std::move(result));
+      std::string cause = result.status().message();
+      cause = cause.substr(0, cause.find("; nothing was changed"));  // true of the write alone
       done(Status(
           Code::kUnknownOutcome,
           "the peer has consumed the token, so generate a new token unless the peering becomes active: " +
-              result.status().message()));
+              cause));
     });
   });
 }

@@ -106,6 +106,7 @@ TEST_CASE("A peering whose leader changes during the secret exchange has an unkn
   CHECK(status.code() == Code::kUnknownOutcome);
   CHECK_THAT(std::string(status.message()),
              Catch::Contains(answers_during_transfer ? "generate a new token" : "leadership was lost"));
+  CHECK_THAT(std::string(status.message()), !Catch::Contains("nothing was changed"));
 }
 
 TEST_CASE("A cut-off server fails reads for want of a leader", "[node][forwarding]") {
