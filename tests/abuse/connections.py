@@ -139,11 +139,11 @@ def store_large_values(world):
         expect("filling", world.ask("PUT", f"/v1/kv/{'p' * 100}/{number}", b"x" * 500_000)[0] == 200)
 
 
-@abuse(alone=True)
+@abuse(alone=True, hcl="limits { http_max_conns_per_client = 1000 }")
 def slow_readers_of_watch_streams(world):
-    """The same with lines of 30 MB."""
+    """The same with lines of 30 MB, on more streams than the workers take renderings."""
     store_large_values(world)
-    read_slowly(world, b"/v1/watch?path=/v1/kv/%b%%3Frecurse")
+    read_slowly(world, b"/v1/watch?path=/v1/kv/%b%%3Frecurse", count=400)
 
 
 @abuse(alone=True)
@@ -170,11 +170,11 @@ def slow_readers_of_many_keys(world):
     read_slowly(world)
 
 
-def read_slowly(world, target=b"/v1/kv/%b?recurse"):
+def read_slowly(world, target=b"/v1/kv/%b?recurse", count=100):
     world.start_polite()
-    readers = [world.raw(receive_buffer=4096) for _ in range(100)]
+    readers = [world.raw(receive_buffer=4096) for _ in range(count)]
     for number, reader in enumerate(readers):
-        reader.sendall(b"GET " + target % (b"p" * number) + b" HTTP/1.1\r\nHost: a\r\n\r\n")
+        reader.sendall(b"GET " + target % (b"p" * (number % 100)) + b" HTTP/1.1\r\nHost: a\r\n\r\n")
     begun = time.monotonic()
 
     def read_a_byte():
@@ -295,4 +295,4 @@ def dns_over_tcp(world):
 
 
 TESTS = [slow_headers, slow_bodies, endless_bodies, pipelining_flood, slow_readers, slow_readers_of_many_keys,
-         twenty_thousand, over_the_limit, dns_over_tcp]
+         slow_readers_of_watch_streams, blocking_queries_on_large_results, twenty_thousand, over_the_limit, dns_over_tcp]

@@ -18,6 +18,7 @@
 #include "lib/frontend/http/bound_sessions.h"
 #include "lib/frontend/http/feeds.h"
 #include "lib/frontend/http/live/streams.h"
+#include "lib/frontend/http/live/turns.h"
 #include "lib/frontend/http/live/watch_streams.h"
 #include "lib/frontend/http/options.h"
 #include "lib/frontend/http/process_monitors.h"
@@ -93,6 +94,7 @@ struct Context {
   /// Those of every answer of an endpoint, if the default ACL policy is deny and if it is allow.
   std::array<http1::HeaderBlock, 2> common_headers{};
   CacheNotes& cache_notes = around.shared->cache_notes;
+  live::Turns line_turns{env};
   std::unique_ptr<Renderings> renderings{};  ///< never null
   Feeds feeds{env, backend, options};
   env::DelayedTasks later{env};

@@ -69,6 +69,12 @@ std::string to_json(const model::Value& value, const View& view, Format format) 
 
 Status no_memory() { return {Code::kResourceExhausted, "Not enough memory for this response"}; }
 
+/// The compressed form may outlast the plain one.
+model::SharedAnswer::Bytes find_gzip(const model::SharedAnswer& answer, Format format) {
+  model::SharedAnswer::Bytes compressed = format.gzip ? answer.find(gzip_form(format)) : nullptr;
+  return compressed && !compressed->empty() ? compressed : nullptr;
+}
+
 Rendered render_with_memory(const model::SharedAnswer& answer, const View& view, Format format) {
   if (!view.shares_bytes) {
     std::string json = to_json(answer.value(), view, format);
@@ -78,6 +84,7 @@ Rendered render_with_memory(const model::SharedAnswer& answer, const View& view,
     }
     return {std::make_shared<const std::string>(std::move(json)), false};
   }
+  if (auto compressed = find_gzip(answer, format)) return {std::move(compressed), true};
   const auto bytes = answer.bytes(plain_form(format),
                                   [&](const model::Value& value) { return to_json(value, view, format); });
   if (!format.gzip || bytes->size() < kMinGzipSize) return {bytes, false};
@@ -99,6 +106,7 @@ Result<Rendered> render(const model::SharedAnswer& answer, const View& view, For
 
 bool takes_long(const model::SharedAnswer& answer, const View& view, Format format) {
   if (view.shares_bytes) {
+    if (find_gzip(answer, format)) return false;
     if (const auto plain = answer.find(plain_form(format))) {
       return format.gzip && plain->size() > kLongGzip && !answer.find(gzip_form(format));
     }

@@ -68,6 +68,7 @@ struct Stream::Watch final : WatchSource::Viewer {
   std::uint64_t trouble = 0;  ///< the number of the error that was sent last
   /// The size of a line that had no room, if the client has been told of that outage; else 0.
   std::size_t refused_bytes = 0;
+  std::uint64_t refused_version = 0;
   bool rendering = false;
   Queue* queue = nullptr;
   Queue::iterator place{};
@@ -78,6 +79,7 @@ struct Stream::Rendering {
   Watch& watch;
   base::Lifetime::Token alive;  ///< of `watch`
   WatchSource::Piece piece;
+  std::shared_ptr<Turns::Ticket> turn;
 };
 
 Stream::Stream(Context& context, Reply reply, UniqueFunction<void(WatchSource&)> released)
@@ -196,11 +198,11 @@ void Stream::gather(Watch& watch, std::string& text) {
 
 void Stream::begin_rendering(Watch& watch, WatchSource::Piece piece) {
   watch.rendering = true;
-  rendering_ = std::make_unique<Rendering>(Rendering{watch, watch.lifetime.token(), std::move(piece)});
-  // Posted, because a busy pool completes the work inside the call. A refused line needs its room before it
-  // is rendered again.
-  context_.env.post(
-      lifetime_.guard([this, bytes = watch.refused_bytes] { reserve(bytes, &Stream::render); }));
+  // A refused line needs its room before it is rendered again.
+  const std::size_t bytes = piece.version == watch.refused_version ? watch.refused_bytes : 0;
+  auto turn = context_.line_turns.request([this, bytes] { reserve(bytes, &Stream::render); });
+  rendering_ = std::make_unique<Rendering>(
+      Rendering{watch, watch.lifetime.token(), std::move(piece), std::move(turn)});
 }
 
 void Stream::reserve(std::size_t bytes, void (Stream::*then)()) {
@@ -213,13 +215,15 @@ void Stream::reserve(std::size_t bytes, void (Stream::*then)()) {
 
 void Stream::render() {
   const auto text = std::make_shared<std::string>();
+  // The turn lasts until the worker is done, also if the stream ends.
+  auto done = [this, text, turn = rendering_->turn](const Status& status) {
+    if (!status.ok()) return fail(status);
+    auto& line = rendering_->piece.text;
+    line = context_.renderings->freed_by_worker(std::make_shared<const std::string>(std::move(*text)));
+    reserve(line->size(), &Stream::deliver);
+  };
   context_.renderings->run([text, make = std::move(rendering_->piece.render)] { *text = make(); },
-                           lifetime_.guard([this, text](const Status& status) {
-                             if (!status.ok()) return fail(status);
-                             rendering_->piece.text = context_.renderings->freed_by_worker(
-                                 std::make_shared<const std::string>(std::move(*text)));
-                             reserve(rendering_->piece.text->size(), &Stream::deliver);
-                           }));
+                           lifetime_.guard(std::move(done)));
 }
 
 void Stream::deliver() {
@@ -234,7 +238,9 @@ void Stream::deliver() {
 }
 
 void Stream::refuse(std::size_t bytes, const Status& why) {
+  const std::uint64_t version = rendering_->piece.version;
   if (Watch* const watch = end_rendering()) {
+    watch->refused_version = version;
     if (std::exchange(watch->refused_bytes, bytes) == 0)
       unsent_.emplace_back(trouble_line(watch->number, {1, why.message(), 503}));
     if (!retry_) retry_ = context_.env.make_timer();

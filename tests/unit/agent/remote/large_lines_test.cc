@@ -1,8 +1,12 @@
 // Large lines of watch streams under the server's memory limit for large responses.
 
+#include <algorithm>
 #include <chrono>
 #include <memory>
+#include <optional>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include <catch2/catch.hpp>
 
@@ -21,16 +25,18 @@ struct TightWorld : testing::RemoteWorld {
     for (const char* key : {"big/1", "big/2"}) put(key, std::string(300'000, 'x'));
   }
 
-  std::unique_ptr<http1::RawClient> open(bool reads, const std::string& more_paths = "") {
+  std::unique_ptr<http1::RawClient> open(bool reads, const std::string& more_paths = "",
+                                         Duration wait = 200ms) {
     auto stream = std::make_unique<http1::RawClient>(client, endpoint);
     stream->read_on = reads;
     stream->send("GET /v1/watch?path=/v1/kv/big/%3Frecurse" + more_paths + " HTTP/1.1\r\nHost: a\r\n\r\n");
-    simulation.run_for(200ms);
+    simulation.run_for(wait);
     return stream;
   }
 
   const env::Endpoint endpoint{machine.address(), 8700};
-  http1::Server server{machine, {.max_outgoing_bytes = 1'000'000}, agent->http_api()};
+  http1::ServerGroup group{machine};
+  http1::Server server{machine, {.max_outgoing_bytes = 1'000'000}, agent->http_api(), &group};
 };
 
 bool has(const http1::RawClient& stream, const std::string& text) {
@@ -71,6 +77,39 @@ TEST_CASE_METHOD(TightWorld, "a stream's room is released when its line is sent 
   simulation.run_for(1s);
   CHECK(server.counters().outgoing_bytes == 0);
   CHECK(server.counters().refused_answers == 0);
+}
+
+TEST_CASE_METHOD(TightWorld, "a refused watch needs no room once its result is small") {
+  std::optional<http1::ResponseStream> holder;
+  http1::TestHandler handler;
+  handler.answer = [&](http1::Request&, http1::Responder responder) {
+    holder.emplace(std::move(responder).start_stream({})).reserve(900'000, [](const Status&) {});
+  };
+  http1::Server other(machine, {}, handler, &group);
+  other.serve(*machine.listen({machine.address(), 8701}, {}));
+  http1::RawClient busy(client, {machine.address(), 8701});
+  busy.send("GET / HTTP/1.1\r\nHost: a\r\n\r\n");
+  simulation.run_for(100ms);
+  const auto waiting = open(true);
+  simulation.run_for(5s);
+  REQUIRE(has(*waiting, R"("status":503})"));
+  REQUIRE_FALSE(has(*waiting, R"("error":null)"));
+  for (const char* key : {"big/1", "big/2"}) put(key, std::string(50'000, 'x'));  // still for a worker
+  simulation.run_for(2s);
+  CHECK(has(*waiting, "big/2"));
+}
+
+TEST_CASE_METHOD(TightWorld, "streams that leave while they wait for a worker hold up no others") {
+  for (const char* key : {"big/1", "big/2"}) put(key, std::string(20'000, 'x'));
+  std::vector<std::unique_ptr<http1::RawClient>> streams(100);
+  for (auto& stream : streams) stream = open(true, "", 0ms);
+  simulation.run_for(10ms);
+  REQUIRE(std::ranges::count_if(streams, [](const auto& stream) { return has(*stream, "big/2"); }) < 50);
+  for (std::size_t at = 10; at < streams.size(); ++at) streams[at]->drop();
+  simulation.run_for(10ms);
+  streams.resize(10);
+  streams.push_back(open(true));
+  for (const auto& stream : streams) CHECK(has(*stream, "big/2"));
 }
 
 TEST_CASE_METHOD(TightWorld, "a library watch reports a refused change, and then gets it") {

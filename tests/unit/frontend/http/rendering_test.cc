@@ -13,6 +13,16 @@
 namespace discovery::http {
 namespace {
 
+TEST_CASE("a compressed form is sent without the plain one") {
+  const model::SharedAnswer answer(model::Names(100'000, "name"));
+  const auto compressed = answer.bytes(model::SharedAnswer::Form::kJsonGzip,
+                                       [](const model::Value&) { return std::string("gzip"); });
+  const View view{.render = [](std::string& out, const model::Value&, codec::JsonStyle) { out = "plain"; }};
+  CHECK_FALSE(takes_long(answer, view, {.gzip = true}));
+  CHECK(render(answer, view, {.gzip = true})->bytes == compressed);
+  CHECK(takes_long(answer, view, {}));
+}
+
 TEST_CASE("what takes long to free is freed by a worker") {
   env::Simulation world(1);
   env::SimEnv& machine = world.add_env("one");
