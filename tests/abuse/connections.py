@@ -150,6 +150,7 @@ def slow_readers_of_watch_streams(world):
 def blocking_queries_on_large_results(world):
     """Blocking queries do not keep the JSON that other reads have rendered from their results."""
     store_large_values(world)
+    world.start_polite()
     waiting = [world.raw() for _ in range(50)]
     for number, connection in enumerate(waiting):
         connection.sendall(b"GET /v1/kv/%b?recurse&index=999999999 HTTP/1.1\r\nHost: a\r\n\r\n" % (b"p" * number))

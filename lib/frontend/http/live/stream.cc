@@ -1,20 +1,22 @@
 #include "lib/frontend/http/live/stream.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "lib/foundation/codec/json_writer.h"
 #include "lib/foundation/env/random.h"
 #include "lib/frontend/http/context.h"
 #include "lib/frontend/http/reply.h"
+#include "lib/model/staleness.h"
 
 namespace discovery::http::live {
 namespace {
 
 /// Smaller pieces are joined into writes of about this size. A larger one is sent without a copy.
 constexpr std::size_t kLargePiece = 32U << 10;
-/// Retry interval for a line that had no room.
-constexpr Duration kRetry = std::chrono::seconds(1);
+/// How often delayed lines are checked, and those without room are retried.
+constexpr Duration kTick = std::chrono::seconds(1);
 
 http1::ResponseStream begin_lines(Reply reply) {
   http1::Response head = reply.response();
@@ -42,6 +44,7 @@ struct Stream::Watch final : WatchSource::Viewer {
     source->add(*this);
   }
   ~Watch() {
+    stream.abandon_rendering(*this);
     dequeue(*this);
     source->remove(*this);
   }
@@ -49,16 +52,17 @@ struct Stream::Watch final : WatchSource::Viewer {
   Watch& operator=(const Watch&) = delete;
 
   void on_news() override {
-    if (rendering || queue != nullptr) return;  // it keeps its place, or is queued after rendering
+    // A further version keeps its place, or is queued after rendering. An error does not wait for either.
+    if ((queue != nullptr || stream.is_rendering(*this)) && source->trouble().number == trouble) return;
     stream.enqueue(*this, stream.ready_);
     stream.send();
   }
   void on_evicted() override { stream.erase(number); }
 
-  /// The start of a version's line, after the end of an outage that refuse() has reported.
+  /// The start of a version's line, after the end of an outage that report_delay() has begun.
   std::string begin_line() {
-    if (std::exchange(refused_bytes, 0) == 0) return line_start(number);
-    return trouble_line(number, {}) + line_start(number);
+    const bool ends_outage = std::exchange(delay, {}).reported;
+    return ends_outage ? trouble_line(number, {}) + line_start(number) : line_start(number);
   }
 
   Stream& stream;
@@ -66,20 +70,22 @@ struct Stream::Watch final : WatchSource::Viewer {
   const std::shared_ptr<WatchSource> source;
   std::uint64_t seen;         ///< the version that was sent last
   std::uint64_t trouble = 0;  ///< the number of the error that was sent last
-  /// The size of a line that had no room, if the client has been told of that outage; else 0.
-  std::size_t refused_bytes = 0;
-  std::uint64_t refused_version = 0;
-  bool rendering = false;
+  /// Of a line that waits for a worker or for room.
+  struct Delay {
+    std::optional<Duration> since{};
+    bool reported = false;
+    std::size_t refused_bytes = 0;
+    std::uint64_t measured_version = 0;
+    Duration measured_at{};
+  } delay{};
   Queue* queue = nullptr;
   Queue::iterator place{};
-  base::Lifetime lifetime{};
 };
 
 struct Stream::Rendering {
-  Watch& watch;
-  base::Lifetime::Token alive;  ///< of `watch`
-  WatchSource::Piece piece;
   std::shared_ptr<Turns::Ticket> turn;
+  Watch* watch = nullptr;  ///< null before the turn, and if the line is no longer wanted
+  WatchSource::Piece piece{};
 };
 
 Stream::Stream(Context& context, Reply reply, UniqueFunction<void(WatchSource&)> released)
@@ -147,6 +153,9 @@ void Stream::send() {
   if (unsent_.empty()) {
     if (!rendering_ && std::exchange(has_reservation_, false)) out_.release_reservation();
     gather();
+    if (!rendering_ && !deferred_.empty())
+      rendering_ =
+          std::make_unique<Rendering>(Rendering{context_.line_turns.request([this] { take_turn(); })});
   }
   if (unsent_.empty()) {
     sending_ = false;
@@ -164,10 +173,8 @@ void Stream::send() {
 
 void Stream::gather() {
   std::string text;
-  while (unsent_.empty() && text.size() <= kLargePiece) {
-    Queue& queue = !rendering_ && !deferred_.empty() ? deferred_ : ready_;
-    if (queue.empty()) break;
-    Watch& watch = *queue.front();
+  while (unsent_.empty() && text.size() <= kLargePiece && !ready_.empty()) {
+    Watch& watch = *ready_.front();
     dequeue(watch);
     gather(watch, text);
   }
@@ -179,13 +186,14 @@ void Stream::gather(Watch& watch, std::string& text) {
   const WatchSource::Trouble& trouble = watch.source->trouble();
   if (std::exchange(watch.trouble, trouble.number) != trouble.number) {
     text += trouble_line(watch.number, trouble);
-    watch.refused_bytes = 0;
+    watch.delay = {};
+    abandon_rendering(watch);
     if (trouble.ended) return erase(watch.number);
   }
+  if (is_rendering(watch)) return;
   std::optional<WatchSource::Piece> piece = watch.source->next(watch.seen);
   if (!piece) return;
-  if (piece->render)
-    return rendering_ ? enqueue(watch, deferred_) : begin_rendering(watch, *std::move(piece));
+  if (piece->render) return defer(watch, deferred_);
   watch.seen = piece->version;
   enqueue(watch, ready_);  // there may be further versions
   text += watch.begin_line();
@@ -196,13 +204,60 @@ void Stream::gather(Watch& watch, std::string& text) {
   }
 }
 
-void Stream::begin_rendering(Watch& watch, WatchSource::Piece piece) {
-  watch.rendering = true;
-  // A refused line needs its room before it is rendered again.
-  const std::size_t bytes = piece.version == watch.refused_version ? watch.refused_bytes : 0;
-  auto turn = context_.line_turns.request([this, bytes] { reserve(bytes, &Stream::render); });
-  rendering_ = std::make_unique<Rendering>(
-      Rendering{watch, watch.lifetime.token(), std::move(piece), std::move(turn)});
+bool Stream::is_rendering(const Watch& watch) const { return rendering_ && rendering_->watch == &watch; }
+
+void Stream::abandon_rendering(const Watch& watch) {
+  if (is_rendering(watch)) rendering_->watch = nullptr;
+}
+
+void Stream::defer(Watch& watch, Queue& queue) {
+  if (!watch.delay.since) watch.delay.since = context_.env.clock().monotonic();
+  enqueue(watch, queue);
+  arm_tick();
+}
+
+void Stream::arm_tick() {
+  if (!tick_) tick_ = context_.env.make_timer();
+  if (!std::exchange(ticks_, true)) tick_->start(kTick, [this] { tick(); });
+}
+
+/// Reports the watches whose clients would take an outdated version for the current one, and retries the
+/// refused.
+void Stream::tick() {
+  ticks_ = false;
+  const auto report_if_late = [this, now = context_.env.clock().monotonic()](Watch& watch) {
+    if (watch.seen != 0 && now - *watch.delay.since >= model::kMaxLag - kTick)
+      report_delay(watch, "the agent is busy with other large responses");
+  };
+  if (rendering_ && rendering_->watch != nullptr) report_if_late(*rendering_->watch);
+  for (Watch* const watch : deferred_) report_if_late(*watch);
+  while (!refused_.empty()) enqueue(*refused_.front(), ready_);
+  if (rendering_ || !deferred_.empty()) arm_tick();
+  send();
+}
+
+void Stream::report_delay(Watch& watch, const std::string& why) {
+  if (!std::exchange(watch.delay.reported, true))
+    unsent_.emplace_back(trouble_line(watch.number, {1, why, 503}));
+}
+
+/// Takes the piece only now, because the result may have changed during the wait.
+void Stream::take_turn() {
+  Watch* const watch = deferred_.empty() ? nullptr : deferred_.front();
+  std::optional<WatchSource::Piece> piece =
+      watch != nullptr ? watch->source->next(watch->seen) : std::nullopt;
+  rendering_->watch = watch;
+  if (!piece || !piece->render) {
+    end_rendering();
+    return send();
+  }
+  dequeue(*watch);
+  rendering_->piece = *std::move(piece);
+  // A refused line needs its room before it is rendered again, but a changed one may have shrunk.
+  const Watch::Delay& delay = watch->delay;
+  const bool measures_again = delay.measured_version != rendering_->piece.version &&
+                              context_.env.clock().monotonic() - delay.measured_at >= kBeat;
+  reserve(measures_again ? 0 : delay.refused_bytes, &Stream::render);
 }
 
 void Stream::reserve(std::size_t bytes, void (Stream::*then)()) {
@@ -220,6 +275,9 @@ void Stream::render() {
     if (!status.ok()) return fail(status);
     auto& line = rendering_->piece.text;
     line = context_.renderings->freed_by_worker(std::make_shared<const std::string>(std::move(*text)));
+    if (rendering_->watch == nullptr) return deliver();
+    rendering_->watch->delay.measured_version = rendering_->piece.version;
+    rendering_->watch->delay.measured_at = context_.env.clock().monotonic();
     reserve(line->size(), &Stream::deliver);
   };
   context_.renderings->run([text, make = std::move(rendering_->piece.render)] { *text = make(); },
@@ -228,29 +286,19 @@ void Stream::render() {
 
 void Stream::deliver() {
   WatchSource::Piece piece = std::move(rendering_->piece);
-  if (Watch* const watch = end_rendering()) {
+  if (Watch* const watch = end_rendering(); watch != nullptr && watch->source->trouble().number == 0) {
     watch->seen = piece.version;
     unsent_.emplace_back(watch->begin_line());
     unsent_.emplace_back(std::move(piece.text));
-    enqueue(*watch, ready_);
   }
   send();
 }
 
 void Stream::refuse(std::size_t bytes, const Status& why) {
-  const std::uint64_t version = rendering_->piece.version;
   if (Watch* const watch = end_rendering()) {
-    watch->refused_version = version;
-    if (std::exchange(watch->refused_bytes, bytes) == 0)
-      unsent_.emplace_back(trouble_line(watch->number, {1, why.message(), 503}));
-    if (!retry_) retry_ = context_.env.make_timer();
-    if (refused_.empty()) {
-      retry_->start(kRetry, [this] {
-        while (!refused_.empty()) enqueue(*refused_.front(), ready_);
-        send();
-      });
-    }
-    enqueue(*watch, refused_);
+    watch->delay.refused_bytes = bytes;
+    report_delay(*watch, why.message());
+    defer(*watch, refused_);
   }
   send();
 }
@@ -263,12 +311,11 @@ void Stream::fail(const Status& why) {
   send();
 }
 
-/// Returns null if the watch has been removed meanwhile.
+/// Returns the watch that still wants the line, if any, and queues it for further news.
 Stream::Watch* Stream::end_rendering() {
-  const std::unique_ptr<Rendering> ended = std::move(rendering_);
-  if (ended->alive.expired()) return nullptr;
-  ended->watch.rendering = false;
-  return &ended->watch;
+  Watch* const watch = std::exchange(rendering_, nullptr)->watch;
+  if (watch != nullptr) enqueue(*watch, ready_);
+  return watch;
 }
 
 }  // namespace discovery::http::live

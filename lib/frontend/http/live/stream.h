@@ -29,8 +29,8 @@ namespace live {
 ///     an empty line                          a heartbeat
 ///
 /// Lines are made only when the client has taken the previous ones, so nothing queues up for a slow client.
-/// A large line counts toward the server's memory for large responses. Without room for it, its watch reports
-/// an outage and tries again.
+/// A large line counts toward the server's memory for large responses. While it has no room, or waits long
+/// for a worker, its watch reports an outage.
 ///
 /// Threads: the loop's. Blocks: never. The context outlives it.
 class Stream {
@@ -72,7 +72,15 @@ class Stream {
   static void dequeue(Watch& watch);
   void gather();
   void gather(Watch& watch, std::string& text);
-  void begin_rendering(Watch& watch, WatchSource::Piece piece);
+
+  // Lines that a worker renders.
+  bool is_rendering(const Watch& watch) const;
+  void abandon_rendering(const Watch& watch);
+  void defer(Watch& watch, Queue& queue);
+  void arm_tick();
+  void tick();
+  void report_delay(Watch& watch, const std::string& why);
+  void take_turn();
   void reserve(std::size_t bytes, void (Stream::*then)());
   void render();
   void deliver();
@@ -87,8 +95,9 @@ class Stream {
   std::map<std::uint32_t, std::unique_ptr<Watch>> watches_;
   Queue ready_;     // watches with news
   Queue deferred_;  // watches whose next piece needs the worker
-  Queue refused_;   // watches that wait for `retry_`
-  std::unique_ptr<env::Timer> retry_;
+  Queue refused_;   // watches that wait for room
+  std::unique_ptr<env::Timer> tick_;
+  bool ticks_ = false;
   std::deque<http1::Body> unsent_;
   std::unique_ptr<Rendering> rendering_;  // one piece at a time is made on a worker
   bool has_reservation_ = false;

@@ -10,6 +10,8 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/frontend/http/live/turns.h"
+#include "lib/model/staleness.h"
 #include "tests/unit/agent/remote/world.h"
 #include "tests/unit/net/http1/server_world.h"
 
@@ -95,7 +97,7 @@ TEST_CASE_METHOD(TightWorld, "a refused watch needs no room once its result is s
   REQUIRE(has(*waiting, R"("status":503})"));
   REQUIRE_FALSE(has(*waiting, R"("error":null)"));
   for (const char* key : {"big/1", "big/2"}) put(key, std::string(50'000, 'x'));  // still for a worker
-  simulation.run_for(2s);
+  simulation.run_for(15s);
   CHECK(has(*waiting, "big/2"));
 }
 
@@ -110,6 +112,26 @@ TEST_CASE_METHOD(TightWorld, "streams that leave while they wait for a worker ho
   streams.resize(10);
   streams.push_back(open(true));
   for (const auto& stream : streams) CHECK(has(*stream, "big/2"));
+}
+
+TEST_CASE_METHOD(TightWorld,
+                 "a watch that waits for busy workers reports that, and then skips outdated versions") {
+  const auto stream = open(true);
+  REQUIRE(has(*stream, "big/2"));
+  std::vector<std::unique_ptr<http1::RawClient>> others(http::live::Turns::kMaxActive);
+  const auto workers = machine.make_workers(10'000);
+  for (int job = 0; job < 10'000; ++job) REQUIRE(workers->run([] {}, nullptr).ok());  // about 10 s
+  for (auto& other : others) other = open(true, "", 1ms);
+  put("big/outdated", std::string(50'000, 'x'));
+  simulation.run_for(model::kMaxLag + 100ms);
+  CHECK(has(*stream, R"("status":503})"));
+  CHECK_FALSE(has(*others.front(), "error"));  // it has no version that could be outdated
+  REQUIRE(apply(model::KvOperation{model::Verb::kDelete, "big/outdated", "", 0, 0}).ok());
+  put("big/current", std::string(50'000, 'x'));
+  simulation.run_for(30s);
+  CHECK(has(*stream, R"("error":null)"));
+  CHECK(has(*stream, "big/current"));
+  CHECK_FALSE(has(*stream, "big/outdated"));
 }
 
 TEST_CASE_METHOD(TightWorld, "a library watch reports a refused change, and then gets it") {
