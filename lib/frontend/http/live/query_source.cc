@@ -80,16 +80,21 @@ void QuerySource::on_error(const Status& status) {
   context_.env.post(lifetime().guard([this] { watch_.reset(); }));
 }
 
-std::string QuerySource::members() const {
-  Meta meta = latest_.meta;
-  model::update_age(meta, context_.env.clock().monotonic() - confirmed_at_);
-  std::string text = name_of(version_) + "\"index\":" + std::to_string(std::max<Index>(meta.index, 1)) + ',';
-  if (!meta.known_leader) text += "\"no_leader\":true,";
-  const auto contact = std::chrono::duration_cast<std::chrono::milliseconds>(meta.last_contact).count();
-  if (contact > 0) text += "\"last_contact\":" + std::to_string(contact) + ',';
+std::function<std::string(Duration)> QuerySource::head() const {
   // As with the HTTP header, anonymous callers are not told.
-  if (latest_.shared->filtered() && !acl::is_anonymous(token_)) text += "\"filtered\":true,";
-  return text;
+  const bool filtered = latest_.shared->filtered() && !acl::is_anonymous(token_);
+  return [this, version = version_, received = latest_.meta, confirmed_at = confirmed_at_,
+          filtered](Duration lag) {
+    Meta meta = received;
+    model::update_age(meta, context_.env.clock().monotonic() - confirmed_at);
+    std::string text = name_of(version) + "\"index\":" + std::to_string(std::max<Index>(meta.index, 1)) + ',';
+    if (!meta.known_leader) text += "\"no_leader\":true,";
+    const auto contact =
+        std::chrono::duration_cast<std::chrono::milliseconds>(std::max(meta.last_contact, lag)).count();
+    if (contact > 0) text += "\"last_contact\":" + std::to_string(contact) + ',';
+    if (filtered) text += "\"filtered\":true,";
+    return text;
+  };
 }
 
 std::optional<WatchSource::Piece> QuerySource::next(std::uint64_t version) {
@@ -107,12 +112,12 @@ std::optional<WatchSource::Piece> QuerySource::next(std::uint64_t version) {
       before ? find_small_difference(before->value(), latest_.value()) : std::nullopt;
   const bool takes_long =
       small ? is_long(small->inserted) : is_long(latest_.value()) || (before && is_long(before->value()));
-  auto make = [line = members(), small = std::move(small), before, after = latest_.shared,
-               render = view_.render] {
+  auto make = [line = takes_long ? std::string() : head()({}), small = std::move(small), before,
+               after = latest_.shared, render = view_.render] {
     if (small || !before) return finish_line(line, small, *after, render);
     return finish_line(line, find_difference(before->value(), after->value(), render), *after, render);
   };
-  if (takes_long) return Piece{nullptr, version_, std::move(make)};
+  if (takes_long) return Piece{nullptr, version_, std::move(make), head()};
   return Piece{std::make_shared<const std::string>(make()), version_};
 }
 

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -54,7 +55,8 @@ class QuerySource final : public WatchSource, private model::Sink {
 
   void on_answer(const model::Answer& answer) override;
   void on_error(const Status& status) override;
-  std::string members() const;
+  /// The first members of a line of `latest_`, as of the time of sending. It must not outlive this source.
+  std::function<std::string(Duration lag)> head() const;
 
   Context& context_;
   const std::string path_;

@@ -32,6 +32,9 @@ class WatchSource {
     std::shared_ptr<const std::string> text;  ///< members of a JSON object, its end, and a line break
     std::uint64_t version;
     std::function<std::string()> render{};  ///< instead of `text`, if that takes long to make; any thread
+    /// With `render`: the members that precede its text, when that is sent `lag` after a newer version
+    /// appeared.
+    std::function<std::string(Duration lag)> head{};
   };
 
   /// Why the source cannot be read.

@@ -52,6 +52,7 @@ struct Stream::Watch final : WatchSource::Viewer {
   Watch& operator=(const Watch&) = delete;
 
   void on_news() override {
+    if (stream.is_rendering(*this) && !delay.superseded_at) delay.superseded_at = stream.now();
     // A further version keeps its place, or is queued after rendering. An error does not wait for either.
     if ((queue != nullptr || stream.is_rendering(*this)) && source->trouble().number == trouble) return;
     stream.enqueue(*this, stream.ready_);
@@ -59,11 +60,8 @@ struct Stream::Watch final : WatchSource::Viewer {
   }
   void on_evicted() override { stream.erase(number); }
 
-  /// The start of a version's line, after the end of an outage that report_delay() has begun.
-  std::string begin_line() {
-    const bool ends_outage = std::exchange(delay, {}).reported;
-    return ends_outage ? trouble_line(number, {}) + line_start(number) : line_start(number);
-  }
+  /// The line that ends an outage, if the client knows of one.
+  std::string catch_up() { return std::exchange(delay, {}).reported ? trouble_line(number, {}) : ""; }
 
   Stream& stream;
   const std::uint32_t number;
@@ -73,6 +71,7 @@ struct Stream::Watch final : WatchSource::Viewer {
   /// Of a line that waits for a worker or for room.
   struct Delay {
     std::optional<Duration> since{};
+    std::optional<Duration> superseded_at{};  ///< of the version that is being rendered
     bool reported = false;
     std::size_t refused_bytes = 0;
     std::uint64_t measured_version = 0;
@@ -131,6 +130,8 @@ bool Stream::holds_failed_watch(Duration time) const {
                      [](const Watch* watch) { return watch->source->trouble().ended; });
 }
 
+Duration Stream::now() const { return context_.env.clock().monotonic(); }
+
 void Stream::enqueue(Watch& watch, Queue& queue) {
   if (watch.queue == &queue) return;
   dequeue(watch);
@@ -163,7 +164,7 @@ void Stream::send() {
   }
   http1::Body body = std::move(unsent_.front());
   unsent_.pop_front();
-  write_began_ = context_.env.clock().monotonic();
+  write_began_ = now();
   out_.write(std::move(body), [this](const Status& status) {
     if (!status.ok()) return;  // on_disconnect() follows
     sending_ = false;
@@ -185,18 +186,20 @@ void Stream::gather() {
 void Stream::gather(Watch& watch, std::string& text) {
   const WatchSource::Trouble& trouble = watch.source->trouble();
   if (std::exchange(watch.trouble, trouble.number) != trouble.number) {
-    text += trouble_line(watch.number, trouble);
-    watch.delay = {};
+    // For the client, an outage lasts until its next version is ready.
+    if (trouble.number != 0) text += trouble_line(watch.number, trouble);
+    watch.delay = {.reported = trouble.number == 0};
     abandon_rendering(watch);
     if (trouble.ended) return erase(watch.number);
   }
   if (is_rendering(watch)) return;
   std::optional<WatchSource::Piece> piece = watch.source->next(watch.seen);
+  if (piece && piece->render) return defer(watch, deferred_);
+  text += watch.catch_up();
   if (!piece) return;
-  if (piece->render) return defer(watch, deferred_);
   watch.seen = piece->version;
   enqueue(watch, ready_);  // there may be further versions
-  text += watch.begin_line();
+  text += line_start(watch.number);
   if (piece->text->size() > kLargePiece) {
     unsent_.emplace_back(std::move(piece->text));
   } else {
@@ -211,7 +214,7 @@ void Stream::abandon_rendering(const Watch& watch) {
 }
 
 void Stream::defer(Watch& watch, Queue& queue) {
-  if (!watch.delay.since) watch.delay.since = context_.env.clock().monotonic();
+  if (!watch.delay.since) watch.delay.since = now();
   enqueue(watch, queue);
   arm_tick();
 }
@@ -225,9 +228,9 @@ void Stream::arm_tick() {
 /// refused.
 void Stream::tick() {
   ticks_ = false;
-  const auto report_if_late = [this, now = context_.env.clock().monotonic()](Watch& watch) {
-    if (watch.seen != 0 && now - *watch.delay.since >= model::kMaxLag - kTick)
-      report_delay(watch, "the agent is busy with other large responses");
+  const auto report_if_late = [this](Watch& watch) {
+    if (watch.seen != 0 && now() - *watch.delay.since >= model::kMaxLag - kTick)
+      report_delay(watch, "the latest result waits to be rendered or sent");
   };
   if (rendering_ && rendering_->watch != nullptr) report_if_late(*rendering_->watch);
   for (Watch* const watch : deferred_) report_if_late(*watch);
@@ -254,9 +257,10 @@ void Stream::take_turn() {
   dequeue(*watch);
   rendering_->piece = *std::move(piece);
   // A refused line needs its room before it is rendered again, but a changed one may have shrunk.
-  const Watch::Delay& delay = watch->delay;
-  const bool measures_again = delay.measured_version != rendering_->piece.version &&
-                              context_.env.clock().monotonic() - delay.measured_at >= kBeat;
+  Watch::Delay& delay = watch->delay;
+  delay.superseded_at.reset();
+  const bool measures_again =
+      delay.measured_version != rendering_->piece.version && now() - delay.measured_at >= kBeat;
   reserve(measures_again ? 0 : delay.refused_bytes, &Stream::render);
 }
 
@@ -277,7 +281,7 @@ void Stream::render() {
     line = context_.renderings->freed_by_worker(std::make_shared<const std::string>(std::move(*text)));
     if (rendering_->watch == nullptr) return deliver();
     rendering_->watch->delay.measured_version = rendering_->piece.version;
-    rendering_->watch->delay.measured_at = context_.env.clock().monotonic();
+    rendering_->watch->delay.measured_at = now();
     reserve(line->size(), &Stream::deliver);
   };
   context_.renderings->run([text, make = std::move(rendering_->piece.render)] { *text = make(); },
@@ -288,7 +292,11 @@ void Stream::deliver() {
   WatchSource::Piece piece = std::move(rendering_->piece);
   if (Watch* const watch = end_rendering(); watch != nullptr && watch->source->trouble().number == 0) {
     watch->seen = piece.version;
-    unsent_.emplace_back(watch->begin_line());
+    const std::optional<Duration> superseded_at = watch->delay.superseded_at;
+    const Duration lag = now() - superseded_at.value_or(now());
+    unsent_.emplace_back(watch->catch_up() + line_start(watch->number) +
+                         piece.head(lag < kTick ? Duration() : lag));
+    watch->delay.since = superseded_at;
     unsent_.emplace_back(std::move(piece.text));
   }
   send();

@@ -68,6 +68,7 @@ class Stream {
   struct Rendering;
   using Queue = std::list<Watch*>;
 
+  Duration now() const;
   void enqueue(Watch& watch, Queue& queue);
   static void dequeue(Watch& watch);
   void gather();

@@ -36,6 +36,12 @@ struct TightWorld : testing::RemoteWorld {
     return stream;
   }
 
+  /// For about 10 s.
+  void occupy_workers() {
+    for (int job = 0; job < 10'000; ++job) (void)workers->run([] {}, nullptr);
+  }
+
+  const std::unique_ptr<env::Workers> workers = machine.make_workers(10'000);
   const env::Endpoint endpoint{machine.address(), 8700};
   http1::ServerGroup group{machine};
   http1::Server server{machine, {.max_outgoing_bytes = 1'000'000}, agent->http_api(), &group};
@@ -119,8 +125,7 @@ TEST_CASE_METHOD(TightWorld,
   const auto stream = open(true);
   REQUIRE(has(*stream, "big/2"));
   std::vector<std::unique_ptr<http1::RawClient>> others(http::live::Turns::kMaxActive);
-  const auto workers = machine.make_workers(10'000);
-  for (int job = 0; job < 10'000; ++job) REQUIRE(workers->run([] {}, nullptr).ok());  // about 10 s
+  occupy_workers();
   for (auto& other : others) other = open(true, "", 1ms);
   put("big/outdated", std::string(50'000, 'x'));
   simulation.run_for(model::kMaxLag + 100ms);
@@ -132,6 +137,23 @@ TEST_CASE_METHOD(TightWorld,
   CHECK(has(*stream, R"("error":null)"));
   CHECK(has(*stream, "big/current"));
   CHECK_FALSE(has(*stream, "big/outdated"));
+}
+
+TEST_CASE_METHOD(TightWorld, "a result that is replaced while it waits for a worker is shown with its age") {
+  testing::Seen seen;
+  const auto watch = backend->watch(model::ListKeysWithValues{"big/"}, {}, seen);
+  REQUIRE(run_until([&] { return !seen.answers.empty(); }, 1s));
+  occupy_workers();
+  put("big/3", std::string(50'000, 'x'));
+  simulation.run_for(100ms);
+  put("big/4", std::string(50'000, 'x'));
+  simulation.run_for(30s);
+  const auto replaced = std::ranges::find(
+      seen.answers, 3U, [](const auto& answer) { return model::value_rows(answer.value()); });
+  REQUIRE(replaced != seen.answers.end());
+  CHECK(model::is_outdated(replaced->meta));
+  CHECK(seen.rows() == 4);
+  CHECK(seen.meta().last_contact == 0s);
 }
 
 TEST_CASE_METHOD(TightWorld, "a library watch reports a refused change, and then gets it") {
