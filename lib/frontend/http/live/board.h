@@ -48,6 +48,7 @@ class Board final : public WatchSource, private model::Sink {
   Board& operator=(const Board&) = delete;
 
   std::optional<Piece> next(std::uint64_t version) override;
+  std::uint64_t latest() const override { return version_; }
   /// The version that a client names by its text; 0 if it is none that can be gone on from.
   std::uint64_t find(std::string_view version) const;
   /// Records in the audit log that a request has begun to view it, if it lists secrets or is refused.

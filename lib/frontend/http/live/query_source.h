@@ -39,6 +39,7 @@ class QuerySource final : public WatchSource, private model::Sink {
   QuerySource& operator=(const QuerySource&) = delete;
 
   std::optional<Piece> next(std::uint64_t version) override;
+  std::uint64_t latest() const override { return version_; }
 
   /// Whether this is a running watch of `path` with that token.
   bool serves(std::string_view path, std::string_view token) const;

@@ -53,6 +53,8 @@ class WatchSource {
   /// The piece for a client that has `version`, or 0 for none. Empty if there is nothing to send until the
   /// next on_news(). A piece may be discarded.
   virtual std::optional<Piece> next(std::uint64_t version) = 0;
+  /// The newest version; 0 if there is none.
+  virtual std::uint64_t latest() const = 0;
   const Trouble& trouble() const noexcept { return trouble_; }
 
   void add(Viewer& viewer) { viewers_.push_back(&viewer); }

@@ -17,6 +17,7 @@ namespace {
 constexpr std::size_t kLargePiece = 32U << 10;
 /// How often delayed lines are checked, and those without room are retried.
 constexpr Duration kTick = std::chrono::seconds(1);
+constexpr const char* kLate = "the latest result waits to be rendered or sent";
 
 http1::ResponseStream begin_lines(Reply reply) {
   http1::Response head = reply.response();
@@ -52,7 +53,7 @@ struct Stream::Watch final : WatchSource::Viewer {
   Watch& operator=(const Watch&) = delete;
 
   void on_news() override {
-    if (stream.is_rendering(*this) && !delay.superseded_at) delay.superseded_at = stream.now();
+    if (stream.is_superseded(*this) && !delay.superseded_at) delay.superseded_at = stream.now();
     // A further version keeps its place, or is queued after rendering. An error does not wait for either.
     if ((queue != nullptr || stream.is_rendering(*this)) && source->trouble().number == trouble) return;
     stream.enqueue(*this, stream.ready_);
@@ -209,6 +210,10 @@ void Stream::gather(Watch& watch, std::string& text) {
 
 bool Stream::is_rendering(const Watch& watch) const { return rendering_ && rendering_->watch == &watch; }
 
+bool Stream::is_superseded(const Watch& watch) const {
+  return is_rendering(watch) && rendering_->piece.version != watch.source->latest();
+}
+
 void Stream::abandon_rendering(const Watch& watch) {
   if (is_rendering(watch)) rendering_->watch = nullptr;
 }
@@ -229,8 +234,7 @@ void Stream::arm_tick() {
 void Stream::tick() {
   ticks_ = false;
   const auto report_if_late = [this](Watch& watch) {
-    if (watch.seen != 0 && now() - *watch.delay.since >= model::kMaxLag - kTick)
-      report_delay(watch, "the latest result waits to be rendered or sent");
+    if (now() - *watch.delay.since >= model::kMaxLag - kTick) report_delay(watch, kLate);
   };
   if (rendering_ && rendering_->watch != nullptr) report_if_late(*rendering_->watch);
   for (Watch* const watch : deferred_) report_if_late(*watch);
@@ -298,6 +302,7 @@ void Stream::deliver() {
                          piece.head(lag < kTick ? Duration() : lag));
     watch->delay.since = superseded_at;
     unsent_.emplace_back(std::move(piece.text));
+    if (lag > model::kMaxLag) report_delay(*watch, kLate);  // clients before 0.4 ignore the age
   }
   send();
 }

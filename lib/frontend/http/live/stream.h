@@ -76,6 +76,7 @@ class Stream {
 
   // Lines that a worker renders.
   bool is_rendering(const Watch& watch) const;
+  bool is_superseded(const Watch& watch) const;
   void abandon_rendering(const Watch& watch);
   void defer(Watch& watch, Queue& queue);
   void arm_tick();

@@ -18,6 +18,7 @@ class RefusedBoard final : public WatchSource {
     set_trouble("too many watches are open on this agent", 429);
   }
   std::optional<Piece> next(std::uint64_t /*version*/) override { return std::nullopt; }
+  std::uint64_t latest() const override { return 0; }
 };
 
 }  // namespace

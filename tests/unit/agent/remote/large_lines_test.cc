@@ -130,7 +130,6 @@ TEST_CASE_METHOD(TightWorld,
   put("big/outdated", std::string(50'000, 'x'));
   simulation.run_for(model::kMaxLag + 100ms);
   CHECK(has(*stream, R"("status":503})"));
-  CHECK_FALSE(has(*others.front(), "error"));  // it has no version that could be outdated
   REQUIRE(apply(model::KvOperation{model::Verb::kDelete, "big/outdated", "", 0, 0}).ok());
   put("big/current", std::string(50'000, 'x'));
   simulation.run_for(30s);

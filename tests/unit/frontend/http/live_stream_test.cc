@@ -30,11 +30,12 @@ class RenderedSource final : public WatchSource {
     ++version_;
     tell();
   }
+  std::uint64_t latest() const override { return version_; }
   std::optional<Piece> next(std::uint64_t seen) override {
     if (seen == version_ || trouble().number != 0) return std::nullopt;
     return Piece{nullptr, version_,
                  [version = version_] { return "\"v\":" + std::to_string(version) + "}\n"; },
-                 [](Duration) { return std::string(); }};
+                 [](Duration lag) { return std::string(lag > 0s ? R"("aged":true,)" : ""); }};
   }
 
  private:
@@ -64,33 +65,71 @@ class RecordingExchange final : public http1::Exchange {
   env::Env& env_;
 };
 
-TEST_CASE("an error overtakes a line that waits for a worker, and lasts until the next line is ready") {
-  env::Simulation simulation(1);
+struct StreamWorld {
+  StreamWorld() {
+    context.renderings = std::make_unique<Renderings>(machine);
+    stream.emplace(context, Reply(context, http1::Responder(client), false, false));
+    received_in(1ms);
+  }
+
+  std::string received_in(Duration time) {
+    simulation.run_for(time);
+    return std::exchange(client.text, {});
+  }
+  /// For about 10 s.
+  void occupy_workers() const {
+    for (int job = 0; job < 10'000; ++job) (void)workers->run([] {}, nullptr);
+  }
+
+  env::Simulation simulation{1};
   env::SimEnv& machine = simulation.add_env("agent");
+  const std::unique_ptr<env::Workers> workers = machine.make_workers(10'000);
   testing::FakeBackend backend;
   testing::FakeAgent agent;
   Context context{backend, agent, machine, testing::default_options()};
-  context.renderings = std::make_unique<Renderings>(machine);
-  RecordingExchange client(machine);
-  const auto received_in = [&](Duration time) {
-    simulation.run_for(time);
-    return std::exchange(client.text, {});
-  };
-  const auto source = std::make_shared<RenderedSource>(machine);
-  Stream stream(context, Reply(context, http1::Responder(client), false, false));
-  stream.set(1, source, 0);
-  REQUIRE_THAT(received_in(1s), Catch::EndsWith("{\"watch\":1,\"v\":1}\n"));
+  RecordingExchange client{machine};
+  const std::shared_ptr<RenderedSource> source = std::make_shared<RenderedSource>(machine);
+  std::optional<Stream> stream;
+};
 
-  const auto workers = machine.make_workers(10'000);
-  for (int job = 0; job < 10'000; ++job) REQUIRE(workers->run([] {}, nullptr).ok());  // about 10 s
+std::string line(const std::string& members) { return "{\"watch\":1," + members + "}\n"; }
+std::string delay_line() {
+  return line(R"("error":"the latest result waits to be rendered or sent","status":503)");
+}
+std::string recovery_line() { return line(R"("error":null)"); }
+
+TEST_CASE_METHOD(StreamWorld,
+                 "an error overtakes a line that waits for a worker, and lasts until the next is ready") {
+  stream->set(1, source, 1);
+  occupy_workers();
   source->change();
+  stream->send();
   CHECK(received_in(500ms).empty());
   source->set_trouble("no leader");
-  CHECK(received_in(1ms) == "{\"watch\":1,\"error\":\"no leader\"}\n");
+  CHECK(received_in(1ms) == line(R"("error":"no leader")"));
   source->change();
   source->clear_trouble();
   CHECK(received_in(5s).empty());
-  CHECK(received_in(30s) == "{\"watch\":1,\"error\":null}\n{\"watch\":1,\"v\":3}\n");
+  CHECK(received_in(30s) == recovery_line() + line(R"("v":3)"));
+}
+
+TEST_CASE_METHOD(StreamWorld, "a late first line is an outage, and has no age while it is the latest") {
+  occupy_workers();
+  stream->set(1, source, 0);
+  stream->send();
+  source->change();  // the stream hears of it after its turn has begun
+  CHECK(received_in(3100ms) == delay_line());
+  CHECK(received_in(30s) == recovery_line() + line(R"("v":2)"));
+}
+
+TEST_CASE_METHOD(StreamWorld, "an outdated line is followed by an outage, for clients that ignore its age") {
+  occupy_workers();
+  stream->set(1, source, 0);
+  stream->send();
+  CHECK(received_in(500ms).empty());
+  source->change();
+  CHECK_THAT(received_in(30s), Catch::EndsWith(line(R"("aged":true,"v":1)") + delay_line() + recovery_line() +
+                                               line(R"("v":2)")));
 }
 
 }  // namespace
