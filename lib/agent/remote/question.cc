@@ -109,10 +109,11 @@ void Question::subscribe(std::string target) {
   wait_index_ = 0;
   if (!subscription_) {
     const std::size_t max_json = world_.files == nullptr ? 0 : limits().max_cached_bytes;
-    subscription_ = std::make_unique<Subscription>(
-        world_.stream, world_.decoding,
-        Subscription::Spec{query_, std::move(target), read_.call.token, max_json},
-        static_cast<Subscription::Observer&>(*this));
+    subscription_ =
+        std::make_unique<Subscription>(world_.stream, world_.decoding,
+                                       Subscription::Spec{query_, std::move(target), read_.call.token,
+                                                          max_json, latest_ && latest_->meta.live},
+                                       static_cast<Subscription::Observer&>(*this));
   }
   subscription_->start();
 }

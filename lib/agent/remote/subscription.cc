@@ -12,7 +12,9 @@ Subscription::~Subscription() { stop(); }
 void Subscription::start() {
   stop();
   first_ = true;
-  number_ = stream_.add(spec_.target, spec_.token, version_, *this);
+  // Any version asks the agent to report a late first line as an outage.
+  const bool names_any = version_.empty() && spec_.has_result;
+  number_ = stream_.add(spec_.target, spec_.token, names_any ? "unknown" : version_, *this);
 }
 
 void Subscription::stop() {

@@ -44,6 +44,7 @@ class Subscription final : private WatchStream::Listener {
     std::string target;
     std::string token;
     std::size_t max_json = 0;  ///< Update::json is maintained for results of up to this size
+    bool has_result = false;   ///< the observer shows a live result from another source
   };
 
   /// If decoding falls behind by more lines, the watch starts over.

@@ -17,6 +17,8 @@ namespace {
 constexpr std::size_t kLargePiece = 32U << 10;
 /// How often delayed lines are checked, and those without room are retried.
 constexpr Duration kTick = std::chrono::seconds(1);
+/// A longer delay is reported at the next tick.
+constexpr Duration kMaxDelay = model::kMaxLag - kTick;
 constexpr const char* kLate = "the latest result waits to be rendered or sent";
 
 http1::ResponseStream begin_lines(Reply reply) {
@@ -69,6 +71,7 @@ struct Stream::Watch final : WatchSource::Viewer {
   const std::shared_ptr<WatchSource> source;
   std::uint64_t seen;         ///< the version that was sent last
   std::uint64_t trouble = 0;  ///< the number of the error that was sent last
+  bool had_result = false;    ///< see set()
   /// Of a line that waits for a worker or for room.
   struct Delay {
     std::optional<Duration> since{};
@@ -99,9 +102,11 @@ Stream::Stream(Context& context, Reply reply, UniqueFunction<void(WatchSource&)>
 
 Stream::~Stream() { watches_.clear(); }
 
-void Stream::set(std::uint32_t number, std::shared_ptr<WatchSource> source, std::uint64_t version) {
+void Stream::set(std::uint32_t number, std::shared_ptr<WatchSource> source, std::uint64_t version,
+                 bool has_result) {
   erase(number);
   auto& added = watches_[number] = std::make_unique<Watch>(*this, number, std::move(source), version);
+  added->had_result = has_result;
   enqueue(*added, ready_);
 }
 
@@ -234,7 +239,8 @@ void Stream::arm_tick() {
 void Stream::tick() {
   ticks_ = false;
   const auto report_if_late = [this](Watch& watch) {
-    if (now() - *watch.delay.since >= model::kMaxLag - kTick) report_delay(watch, kLate);
+    if ((watch.seen != 0 || watch.had_result) && now() - *watch.delay.since >= kMaxDelay)
+      report_delay(watch, kLate);
   };
   if (rendering_ && rendering_->watch != nullptr) report_if_late(*rendering_->watch);
   for (Watch* const watch : deferred_) report_if_late(*watch);
@@ -302,7 +308,7 @@ void Stream::deliver() {
                          piece.head(lag < kTick ? Duration() : lag));
     watch->delay.since = superseded_at;
     unsent_.emplace_back(std::move(piece.text));
-    if (lag > model::kMaxLag) report_delay(*watch, kLate);  // clients before 0.4 ignore the age
+    if (lag >= kMaxDelay) report_delay(*watch, kLate);  // clients before 0.4 ignore the age
   }
   send();
 }

@@ -49,8 +49,10 @@ class Stream {
   /// `callback` may destroy the stream.
   void on_disconnect(UniqueFunction<void()> callback) { out_.on_disconnect(std::move(callback)); }
 
-  /// Adds or replaces a watch, whose client has `version` of the source (0: none).
-  void set(std::uint32_t number, std::shared_ptr<WatchSource> source, std::uint64_t version);
+  /// Adds or replaces a watch, whose client has `version` of the source (0: none). `has_result`: it shows a
+  /// result of another source meanwhile.
+  void set(std::uint32_t number, std::shared_ptr<WatchSource> source, std::uint64_t version,
+           bool has_result = false);
   void erase(std::uint32_t number);
   /// The source of a watch, or null.
   const WatchSource* source_of(std::uint32_t number) const;

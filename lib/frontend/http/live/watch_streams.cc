@@ -64,7 +64,7 @@ Status WatchStreams::add(Stream& stream, Wanted wanted) {
     const std::shared_ptr<QuerySource> source = earlier->second;
     source->evict_viewers();  // the agent may not have noticed yet that the earlier stream is broken
     sources_.emplace(source->id(), source);
-    stream.set(wanted.number, source, source->resume(wanted.version));
+    stream.set(wanted.number, source, source->resume(wanted.version), /*has_result=*/true);
     return {};
   }
   const std::size_t places = wanted.places();
@@ -77,7 +77,7 @@ Status WatchStreams::add(Stream& stream, Wanted wanted) {
     delete ended;
   });
   sources_.emplace(source->id(), source);
-  stream.set(wanted.number, std::move(source), 0);
+  stream.set(wanted.number, std::move(source), 0, !wanted.version.empty());
   return {};
 }
 

@@ -155,6 +155,26 @@ TEST_CASE_METHOD(TightWorld, "a result that is replaced while it waits for a wor
   CHECK(seen.meta().last_contact == 0s);
 }
 
+TEST_CASE_METHOD(TightWorld,
+                 "a late first line is an outage for a watch that returns from blocking queries") {
+  Options limited = options();
+  limited.limits.max_answer_bytes = 200'000;
+  const auto remote = testing::connect(client, limited);
+  testing::Seen seen;
+  const auto watch = remote->watch(model::GetKey{"big/1"}, {}, seen);
+  simulation.run_for(4min);  // the overlong line has moved it to blocking queries
+  put("big/1", std::string(30'000, 'x'));
+  simulation.run_for(2min);
+  REQUIRE(remote->facts().streamed == 0);
+  REQUIRE(seen.meta().live);
+  seen.errors.clear();
+  occupy_workers();
+  put("big/1", std::string(30'000, 'y'));
+  simulation.run_for(4s);
+  REQUIRE(remote->facts().streamed == 1);
+  CHECK(seen.errors.size() == 1);
+}
+
 TEST_CASE_METHOD(TightWorld, "a library watch reports a refused change, and then gets it") {
   Options tight = options();
   tight.urls = {"http://" + machine.address() + ":8700"};

@@ -113,13 +113,14 @@ TEST_CASE_METHOD(StreamWorld,
   CHECK(received_in(30s) == recovery_line() + line(R"("v":3)"));
 }
 
-TEST_CASE_METHOD(StreamWorld, "a late first line is an outage, and has no age while it is the latest") {
+TEST_CASE_METHOD(StreamWorld, "a late first line is an outage only if the client has an earlier result") {
+  const bool has_result = GENERATE(false, true);
   occupy_workers();
-  stream->set(1, source, 0);
+  stream->set(1, source, 0, has_result);
   stream->send();
-  source->change();  // the stream hears of it after its turn has begun
-  CHECK(received_in(3100ms) == delay_line());
-  CHECK(received_in(30s) == recovery_line() + line(R"("v":2)"));
+  source->change();  // the stream hears of it after its turn has begun, which must not age the line
+  CHECK(received_in(3100ms) == (has_result ? delay_line() : ""));
+  CHECK(received_in(30s) == (has_result ? recovery_line() : "") + line(R"("v":2)"));
 }
 
 TEST_CASE_METHOD(StreamWorld, "an outdated line is followed by an outage, for clients that ignore its age") {
