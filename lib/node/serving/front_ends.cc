@@ -118,7 +118,9 @@ DescriptorBudget::Usage FrontEnds::descriptor_usage() {
     other_files_ = std::clamp(other_files_, rest - std::min(rest, logins), rest);
     // Older kernels have to list the descriptors, so measuring gets a fixed part of the loop's time.
     constexpr int kIntervalPerCost = 50;
-    measure_at_ = now + (parts_.env.clock().monotonic() - now) * kIntervalPerCost;
+    // The lower of two costs, or being preempted once would keep this count for 50 times as long.
+    const Duration cost = parts_.env.clock().monotonic() - now;
+    measure_at_ = now + std::min(cost, std::exchange(measure_cost_, cost)) * kIntervalPerCost;
   }
   // Each new peer takes up to five, which a fraction of a low limit would not cover.
   constexpr std::uint64_t kForNewPeers = 32;

@@ -81,6 +81,7 @@ class FrontEnds {
   DescriptorBudget budget_;
   std::uint64_t file_limit_ = 0, other_files_ = 0;  ///< as last measured; the latter are not held by callers
   Duration measure_at_{};
+  Duration measure_cost_{};
   base::RateLimiter warnings_{std::chrono::minutes(1), 1};
   http1::ServerGroup group_{parts_.env};
   /// By loop number; null until the loop starts. Never resized, since each loop reads its element.
