@@ -449,8 +449,13 @@ def logins():
                   "CACert": call(SERVER, "connect/ca/roots")["Roots"][0]["RootCert"]}
         expect("the method", bool(call(SERVER, "acl/auth-method", {"Name": "k", "Type": "kubernetes", "Config": config})))
         flood = rpc_calls([("ACL.Login", "")] * 300, Auth={"AuthMethod": "k", "BearerToken": jwt})
-        expect("a limit", b"concurrent logins" in read_until(crowd.send(SERVER, 8300, flood), b"concurrent logins"))
+        replies = read_until(line := crowd.send(SERVER, 8300, flood), b"concurrent logins")
+        expect("a limit", b"concurrent logins" in replies)
         expect("a snapshot", saves_snapshot())
+        provider.close()  # logins that have yet to connect count too, until they fail
+        while replies.count(b"ServiceMethod") < 300:
+            expect("the logins end", bool(more := read_until(line, b"(?s).")))
+            replies += more
     with step("also when callers with a token hold most"), Crowd() as crowd:
         provider = crowd.enter_context(socket.create_server((SERVER, 0), backlog=FEW_FILES))
         config["Host"] = f"https://{SERVER}:{provider.getsockname()[1]}"
