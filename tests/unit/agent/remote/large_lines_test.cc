@@ -175,6 +175,16 @@ TEST_CASE_METHOD(TightWorld,
   CHECK(seen.errors.size() == 1);
 }
 
+TEST_CASE_METHOD(TightWorld, "a new watch waits for its first result without an error") {
+  occupy_workers();
+  testing::Seen seen;
+  const auto watch = backend->watch(model::GetKey{"big/1"}, {}, seen);
+  simulation.run_for(5s);
+  REQUIRE(seen.answers.empty());
+  CHECK(run_until([&] { return !seen.answers.empty(); }, 30s));
+  CHECK(seen.errors.empty());
+}
+
 TEST_CASE_METHOD(TightWorld, "a library watch reports a refused change, and then gets it") {
   Options tight = options();
   tight.urls = {"http://" + machine.address() + ":8700"};
