@@ -545,7 +545,10 @@ void Core::handle(Message& message, VoteReply& reply) {
   if (wins_with(votes)) reply.pre_vote ? stand(false) : lead();
 }
 
+/// The leader has given up its lease only for the term of this request. Consul and releases before 0.4 send
+/// no term.
 void Core::handle(Message& message, TimeoutNow& /*request*/) {
+  if (message.term != 0 && message.term != hard_.term) return;
   if (role_ == Role::kFollower && message.from == leader_ && may_lead()) stand(true);
 }
 

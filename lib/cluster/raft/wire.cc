@@ -144,6 +144,7 @@ struct RequestWriter {
   void operator()(const TimeoutNow& /*request*/) const {
     begin(Rpc::kTimeoutNow);
     MapWriter(out, 3).bytes("Addr", address).bytes("ID", message.from).number("ProtocolVersion", kProtocol);
+    add_extension(out, "Term", message.term);
   }
   void operator()(const ReadRequest& request) const {
     begin(Rpc::kReadIndex);

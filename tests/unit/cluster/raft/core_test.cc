@@ -251,5 +251,16 @@ TEST_CASE_METHOD(ScriptedCore, "A leadership transfer that times out does not re
   CHECK(core->lease_until() <= now);
 }
 
+TEST_CASE_METHOD(ScriptedCore, "A TimeoutNow from the leader's earlier term starts no election",
+                 "[raft][core]") {
+  receive("b", 2, AppendRequest{});
+  receive("b", 3, AppendRequest{});
+  CHECK(receive("b", 2, TimeoutNow{}).empty());
+  REQUIRE(core->term() == 3);
+  // Consul and releases before 0.4 send no term.
+  receive("b", GENERATE(3U, 0U), TimeoutNow{});
+  CHECK(core->role() == Role::kCandidate);
+}
+
 }  // namespace
 }  // namespace discovery::raft

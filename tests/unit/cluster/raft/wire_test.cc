@@ -95,6 +95,12 @@ TEST_CASE("What Consul's servers say is read, and written again byte for byte", 
   }
 }
 
+TEST_CASE("A TimeoutNow carries its term", "[raft][wire]") {
+  const Result<ReceivedRequest> received = decode(encode_request({"a", "b", 7, {}, TimeoutNow{}}, "a:1"));
+  REQUIRE(received.ok());
+  CHECK(received->message.term == 7);
+}
+
 TEST_CASE("Of Consul's requests the core learns what it needs", "[raft][wire]") {
   const auto captures = consul_captures();
   const auto message = [&](std::string_view name) {
