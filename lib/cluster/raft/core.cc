@@ -253,6 +253,7 @@ void Core::handle(Message& message, AppendRequest& request) {
   if (!is_sound(message, request)) return answer(message, reply);
   follow(message.term, message.from);
   hear_leader(message, request.heartbeat());
+  leader_echoes_ = request.echo != 0;
   const auto any_position = [&](const auto& holds) {
     return holds(request.previous) ||
            std::any_of(request.entries.begin(), request.entries.end(), [&](const Entry& entry) {
@@ -357,6 +358,7 @@ void Core::follow(std::uint64_t term, const std::string& leader) {
   leader_ = leader;
   pace_ = heartbeat_ = {};
   leader_commit_ = 0;
+  leader_echoes_ = false;
   votes_.clear();
   pre_votes_.clear();
   own_reads_.insert(own_reads_.begin(), asked_reads_.begin(), asked_reads_.end());
@@ -513,7 +515,8 @@ void Core::handle(Message& message, VoteRequest& request) {
       members.servers.empty() ||
       (hard_.cluster != 0 && message.cluster.id == hard_.cluster && request.last > log_.last());
   if (!outdated && members.find(message.from) == nullptr) return answer(message, reply);
-  if (has_promised(message.from) && !request.transfer) return answer(message, reply);
+  const bool is_successor = request.transfer && is_complete(request.last);
+  if (has_promised(message.from) && !is_successor) return answer(message, reply);
   if (message.term < hard_.term) return answer(message, reply);
   if (abstains(request.last)) {
     output_.changed |= !std::exchange(abstained_, true);
@@ -548,7 +551,7 @@ void Core::handle(Message& message, VoteReply& reply) {
 /// The leader has given up its lease only for the term of this request. Consul and releases before 0.4 send
 /// no term.
 void Core::handle(Message& message, TimeoutNow& /*request*/) {
-  if (message.term != 0 && message.term != hard_.term) return;
+  if (message.term != hard_.term && (message.term != 0 || leader_echoes_)) return;
   if (role_ == Role::kFollower && message.from == leader_ && may_lead()) stand(true);
 }
 

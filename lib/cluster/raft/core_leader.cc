@@ -117,10 +117,18 @@ Time Core::last_majority() const {
   });
 }
 
+/// Consul and releases before 0.4 obey a TimeoutNow that an earlier term has delayed, and voters ignore the
+/// lease in the election that follows. A server that has not answered may run such a release, but cannot win
+/// without the last committed entry.
+bool Core::may_break_lease(const Progress& follower) const {
+  return follower.stamp == kNoStamp && (follower.answered != Time{} || follower.offered() >= commit_);
+}
+
 /// Those who have answered promised not to vote for anybody else for their election timeout, by their clocks.
 /// The tenth that is missing is what clocks may differ.
 Time Core::lease_until() const {
   if (!ready() || !has_lease_) return {};
+  if (std::ranges::any_of(followers_, [&](const Progress& each) { return may_break_lease(each); })) return {};
   const Time heard = last_majority();
   const Duration promised = options_.shortest_timeout > Duration::zero()
                                 ? std::min(options_.shortest_timeout, options_.election_timeout)
@@ -228,7 +236,7 @@ void Core::handle(Message& message, AppendReply& reply) {
   if (message.term > hard_.term) return follow(message.term, {});
   if (from == nullptr || message.term < hard_.term) return;
   if (reply.outcome == AppendReply::Outcome::kRefused) return from->lost();
-  if (reply.stamp != 0 && message.ticket.sent >= from->answered) from->stamp = reply.stamp;
+  if (message.ticket.sent >= from->answered) from->stamp = std::max(reply.stamp, kNoStamp);
   from->answered = std::max(from->answered, message.ticket.sent);
   from->round = std::max(from->round, message.ticket.round);
   if (message.ticket.sent >= from->restoring_since) from->restoring = reply.restoring;
@@ -246,12 +254,12 @@ void Core::handle(Message& message, AppendReply& reply) {
 }
 
 void Core::handle(Message& message, SnapshotReply& reply) {
-  if (Progress* from = follower(message.from);
-      from != nullptr && reply.outcome == AppendReply::Outcome::kAccepted) {
+  Progress* from = follower(message.from);
+  if (from != nullptr && reply.outcome == AppendReply::Outcome::kAccepted) {
     from->restoring = true;
     from->restoring_since = now_;
   }
-  AppendReply same{reply.outcome, message.ticket.last, true};
+  AppendReply same{reply.outcome, message.ticket.last, true, from != nullptr ? from->stamp : 0};
   handle(message, same);
 }
 

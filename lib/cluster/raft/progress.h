@@ -20,7 +20,7 @@ class Progress {
  public:
   enum class State : std::uint8_t { kProbe, kReplicate, kSnapshot };
 
-  Progress(std::string id, Index next) : id_(std::move(id)), next_(next) {}
+  Progress(std::string id, Index next) : id_(std::move(id)), next_(next), offered_(next) {}
 
   const std::string& id() const noexcept { return id_; }
   State state() const noexcept { return state_; }
@@ -28,6 +28,8 @@ class Progress {
   Index match() const noexcept { return match_; }
   /// The next entry to send.
   Index next() const noexcept { return next_; }
+  /// It has received no later entry from this leader.
+  Index offered() const noexcept { return offered_; }
 
   /// Whether to send more now, when `waiting` bytes of entries are there for it. Two requests are under way
   /// at a time, so that entries gather to batches while it writes the ones before; more of them only if they
@@ -40,12 +42,14 @@ class Progress {
   void sent(Index last, std::size_t bytes) {
     in_flight_.push_back({last, bytes});
     in_flight_bytes_ += bytes;
+    offered_ = std::max(offered_, last);
     if (state_ == State::kReplicate) next_ = last + 1;
   }
   /// A snapshot up to `last` is on its way.
   void sent_snapshot(Index last) {
     start_over(State::kSnapshot, next_);
     snapshot_ = last;
+    offered_ = std::max(offered_, last);
   }
 
   void accepted(Index last) {
@@ -80,7 +84,7 @@ class Progress {
   Index read_index = 0;            ///< its reads wait to learn that this entry is committed
   Time answered{};                 ///< when the latest request was sent that it has answered
   std::uint64_t round = 0;         ///< the latest round of reads that it has confirmed
-  std::uint64_t stamp = kNoStamp;  ///< of that answer
+  std::uint64_t stamp = kNoStamp;  ///< of that answer; also kNoStamp from Consul and releases before 0.4
   bool unidentified = false;       ///< its latest reply had no cluster ID
   bool restoring = false;          ///< see AppendReply
   Time restoring_since{};          ///< replies to earlier requests say nothing about that
@@ -101,7 +105,7 @@ class Progress {
 
   std::string id_;
   State state_ = State::kProbe;
-  Index match_ = 0, next_ = 1, snapshot_ = 0;
+  Index match_ = 0, next_ = 1, offered_ = 0, snapshot_ = 0;
   std::deque<InFlight> in_flight_;  ///< of them in kProbe at most one
   std::size_t in_flight_bytes_ = 0;
 };

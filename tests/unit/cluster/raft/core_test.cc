@@ -64,8 +64,16 @@ struct ScriptedCore : Machine {
     receive("b", core->term(), VoteReply{.granted = true});
     REQUIRE(core->role() == Role::kLeader);
   }
-  /// "b" confirms the whole log in the current term.
-  void acknowledge() { receive("b", core->term(), AppendReply{}, {.last = core->last().index, .sent = now}); }
+  /// A follower confirms the whole log in the current term. Consul and releases before 0.4 send no stamp.
+  void acknowledge(const std::string& from = "b", std::uint64_t stamp = 7) {
+    receive(from, core->term(), AppendReply{.stamp = stamp}, {.last = core->last().index, .sent = now});
+  }
+  void commit_command() {
+    REQUIRE(core->propose(now, EntryType::kCommand, "x").ok());
+    flush();
+    acknowledge();
+    REQUIRE(core->commit() == core->last().index);
+  }
 
   Time now = std::chrono::hours(1);
 };
@@ -237,7 +245,8 @@ TEST_CASE_METHOD(ScriptedCore, "An acknowledgment from an earlier term commits n
 TEST_CASE_METHOD(ScriptedCore, "A leadership transfer that times out does not restore the lease",
                  "[raft][core]") {
   become_leader();
-  acknowledge();
+  acknowledge("b");
+  acknowledge("c");
   REQUIRE(core->lease_until() > now);
   REQUIRE(core->transfer(now, "b").ok());
   const Time end = now + 2 * core->options().election_timeout;
@@ -251,15 +260,67 @@ TEST_CASE_METHOD(ScriptedCore, "A leadership transfer that times out does not re
   CHECK(core->lease_until() <= now);
 }
 
-TEST_CASE_METHOD(ScriptedCore, "A TimeoutNow from the leader's earlier term starts no election",
-                 "[raft][core]") {
+TEST_CASE_METHOD(ScriptedCore, "A TimeoutNow from another term starts no election", "[raft][core]") {
   receive("b", 2, AppendRequest{});
-  receive("b", 3, AppendRequest{});
-  CHECK(receive("b", 2, TimeoutNow{}).empty());
+  receive("b", 3, AppendRequest{.echo = kNoStamp});
+  CHECK(receive("b", GENERATE(0U, 2U, 4U), TimeoutNow{}).empty());
   REQUIRE(core->term() == 3);
-  // Consul and releases before 0.4 send no term.
-  receive("b", GENERATE(3U, 0U), TimeoutNow{});
+  receive("b", 3, TimeoutNow{});
   CHECK(core->role() == Role::kCandidate);
+}
+
+TEST_CASE_METHOD(ScriptedCore, "An older leader transfers leadership without a term", "[raft][core]") {
+  receive("c", 2, AppendRequest{.echo = kNoStamp});
+  receive("b", 3, AppendRequest{});
+  receive("b", 0, TimeoutNow{});
+  CHECK(core->role() == Role::kCandidate);
+}
+
+TEST_CASE_METHOD(ScriptedCore, "A leader has no lease beside an older server", "[raft][core]") {
+  become_leader();
+  acknowledge("b");
+  acknowledge("c", 0);
+  CHECK(core->lease_until() <= now);
+  commit_command();
+  CHECK(core->lease_until() <= now);
+  acknowledge("c");  // upgraded
+  CHECK(core->lease_until() > now);
+  receive("c", core->term(), SnapshotReply{}, {.last = core->last().index, .sent = now});
+  CHECK(core->lease_until() > now);
+  acknowledge("c", 0);  // downgraded
+  CHECK(core->lease_until() <= now);
+}
+
+TEST_CASE_METHOD(ScriptedCore, "A silent server blocks the lease only while it could win an election",
+                 "[raft][core]") {
+  become_leader();
+  acknowledge();
+  REQUIRE(core->ready());
+  CHECK(core->lease_until() <= now);
+  commit_command();
+  CHECK(core->lease_until() > now);
+
+  // Now it needs a snapshot, which contains every committed entry.
+  core->applied(core->commit());
+  core->snapshot_saved(core->log().mark(core->commit()));
+  core->dropped(core->commit());
+  receive("c", 0, AppendReply{AppendReply::Outcome::kLost}, {.last = 2});
+  next_timeout();
+  next_timeout();
+  acknowledge();
+  REQUIRE(core->followers().back().state() == Progress::State::kSnapshot);
+  CHECK(core->lease_until() <= now);
+  commit_command();
+  CHECK(core->lease_until() > now);
+}
+
+TEST_CASE_METHOD(ScriptedCore, "A transfer to a server that lacks entries does not raise the term",
+                 "[raft][core]") {
+  receive("b", 2, AppendRequest{{1, 1}, 0, {{2, 2, EntryType::kNoop, ""}}});
+  receive("c", 3, VoteRequest{.last = {1, 1}, .transfer = true});
+  CHECK(core->term() == 2);
+  const auto sent = receive("c", 3, VoteRequest{.last = core->last(), .transfer = true});
+  CHECK(std::get<VoteReply>(sent.at(0).body).granted);
 }
 
 }  // namespace

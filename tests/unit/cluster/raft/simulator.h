@@ -3,8 +3,9 @@
 /// \file
 /// Whole clusters under virtual time, from one seed: the production's core, a network that loses, repeats,
 /// delays and cuts, disks that stall, fill up and forget what was not synced, servers that crash and pause,
-/// clocks that drift and jump, unequal timeouts, slow state machines, restores, rolling restarts, and members
-/// that come and go. What Raft promises is checked after every event.
+/// clocks that drift and jump, unequal timeouts, slow state machines, restores, rolling restarts, members
+/// that come and go, and servers that transfer leadership as earlier releases do. What Raft promises is
+/// checked after every event.
 
 #include <algorithm>
 #include <array>
@@ -49,9 +50,9 @@ class Simulator {
   static constexpr std::size_t kMostServers = 7;
 
   /// Kinds of faults, and a set of them by their places here.
-  static constexpr std::array kFaults = {"loss",     "duplicate", "late",  "spite",   "crash",   "pause",
-                                         "cut",      "one-way",   "stall", "fill",    "members", "transfer",
-                                         "snapshot", "restore",   "slow",  "unequal", "jump",    "rolling"};
+  static constexpr std::array kFaults = {
+      "loss",    "duplicate", "late",     "spite",   "crash", "pause",   "cut",  "one-way", "stall", "fill",
+      "members", "transfer",  "snapshot", "restore", "slow",  "unequal", "jump", "rolling", "older"};
   using FaultSet = std::uint32_t;
 
   /// Which faults there are, and how many, follows from the seed as well; but for those that are left out.
@@ -68,6 +69,7 @@ class Simulator {
       machines_[i].id = id(i);
       machines_[i].drift = static_cast<std::int64_t>(draw_.below(2 * faults_.drift + 1)) - faults_.drift;
       machines_[i].timeout = millis(faults_.unequal && draw_.below(2) == 0 ? 4000 : 1000);
+      machines_[i].older = faults_.older && draw_.below(3) == 0;
       machines_[i].known_new = i >= servers_;  // it may be made a voter without a log
       if (i >= servers_) continue;
       (void)machines_[i].disk.append(std::span(&first, 1));
@@ -145,7 +147,7 @@ class Simulator {
     std::int64_t drift = 0;  ///< of clocks, in millionths
     bool crash = false, pause = false, cut = false, one_way = false, stall = false, fill = false;
     bool members = false, transfer = false, snapshot = false;
-    bool restore = false, slow = false, unequal = false, jump = false, rolling = false;
+    bool restore = false, slow = false, unequal = false, jump = false, rolling = false, older = false;
     std::uint32_t spite = 0;  ///< servers fall just when they have got somewhere
   };
   enum What : std::uint8_t {
@@ -181,6 +183,7 @@ class Simulator {
     Time wake_at = kNever, paused_until{}, stalls_until{}, full_until{};
     Duration timeout{}, jumped{};
     bool known_new = false;  ///< its peers confirm that it has lost no data
+    bool older = false;      ///< see omit_transfer_fields()
     Time slow_until{};
     std::deque<std::variant<SnapshotRequest, Entry>> backlog{};  ///< committed, and not yet applied
     std::deque<Proposal> proposals{};
@@ -218,9 +221,10 @@ class Simulator {
     faults_.late = coin() ? draw_.below(100) : 0;
     faults_.drift = coin() ? 20'000 : 200;
     if (coin()) faults_.spite = std::array<std::uint32_t, 3>{10, 50, 200}[draw_.below(3)];
-    for (bool* each : {&faults_.crash, &faults_.pause, &faults_.cut, &faults_.one_way, &faults_.stall,
-                       &faults_.fill, &faults_.members, &faults_.transfer, &faults_.snapshot,
-                       &faults_.restore, &faults_.slow, &faults_.unequal, &faults_.jump, &faults_.rolling})
+    for (bool* each :
+         {&faults_.crash, &faults_.pause, &faults_.cut, &faults_.one_way, &faults_.stall, &faults_.fill,
+          &faults_.members, &faults_.transfer, &faults_.snapshot, &faults_.restore, &faults_.slow,
+          &faults_.unequal, &faults_.jump, &faults_.rolling, &faults_.older})
       *each = coin();
   }
 
@@ -229,9 +233,10 @@ class Simulator {
     const auto next = [&] { return (std::exchange(without, without >> 1) & 1) != 0; };
     for (std::uint32_t* each : {&faults_.loss, &faults_.duplicate, &faults_.late, &faults_.spite})
       if (next()) *each = 0;
-    for (bool* each : {&faults_.crash, &faults_.pause, &faults_.cut, &faults_.one_way, &faults_.stall,
-                       &faults_.fill, &faults_.members, &faults_.transfer, &faults_.snapshot,
-                       &faults_.restore, &faults_.slow, &faults_.unequal, &faults_.jump, &faults_.rolling})
+    for (bool* each :
+         {&faults_.crash, &faults_.pause, &faults_.cut, &faults_.one_way, &faults_.stall, &faults_.fill,
+          &faults_.members, &faults_.transfer, &faults_.snapshot, &faults_.restore, &faults_.slow,
+          &faults_.unequal, &faults_.jump, &faults_.rolling, &faults_.older})
       if (next()) *each = false;
   }
 
@@ -464,11 +469,22 @@ class Simulator {
     if (auto* request = std::get_if<SnapshotRequest>(&message.body))
       machines_[from].load_snapshot(message, *request);
     const std::size_t to = number(message.to);
+    if (machines_[from].older || machines_[to].older) omit_transfer_fields(message);
     if (blocked_[from][to] || happens(faults_.loss)) return lose(std::move(message));
     Duration delay = std::chrono::microseconds(50 + draw_.below(1000));
     if (happens(faults_.late)) delay += millis(draw_.below(2000));
+    // These are rare, and dangerous only if they arrive in a later term.
+    if (std::holds_alternative<TimeoutNow>(message.body) && faults_.late > 0 && happens(500))
+      delay += millis(draw_.below(20'000));
     if (happens(faults_.duplicate)) deliver(message, delay + millis(draw_.below(100)));
     deliver(std::move(message), delay);
+  }
+
+  /// Releases before 0.4 neither send nor read these fields.
+  static void omit_transfer_fields(Message& message) {
+    if (std::holds_alternative<TimeoutNow>(message.body)) message.term = 0;
+    if (auto* request = std::get_if<AppendRequest>(&message.body)) request->echo = 0;
+    if (auto* reply = std::get_if<AppendReply>(&message.body)) reply->stamp = 0;
   }
 
   /// Whoever waits for an answer hears that there is none.
@@ -806,6 +822,7 @@ class Simulator {
       if (!safe)
         fail("entry " + std::to_string(proven_) + " is committed, but not on the disks of a majority");
     }
+    if (machine.older) return;  // a delayed TimeoutNow can break the lease of such a release
     const Duration more = lies_.lease_for_long ? std::chrono::seconds(2) : Duration();
     if (const Time lease = core.lease_until(); lease == Time{} || lease + more <= clock(machine)) return;
     if (machine.backlog.empty() && machine.applied < acknowledged_)
