@@ -253,7 +253,7 @@ void Core::handle(Message& message, AppendRequest& request) {
   if (!is_sound(message, request)) return answer(message, reply);
   follow(message.term, message.from);
   hear_leader(message, request.heartbeat());
-  leader_echoes_ = request.echo != 0;
+  leader_is_older_ = request.echo == 0;
   const auto any_position = [&](const auto& holds) {
     return holds(request.previous) ||
            std::any_of(request.entries.begin(), request.entries.end(), [&](const Entry& entry) {
@@ -358,7 +358,7 @@ void Core::follow(std::uint64_t term, const std::string& leader) {
   leader_ = leader;
   pace_ = heartbeat_ = {};
   leader_commit_ = 0;
-  leader_echoes_ = false;
+  leader_is_older_ = false;
   votes_.clear();
   pre_votes_.clear();
   own_reads_.insert(own_reads_.begin(), asked_reads_.begin(), asked_reads_.end());
@@ -551,7 +551,7 @@ void Core::handle(Message& message, VoteReply& reply) {
 /// The leader has given up its lease only for the term of this request. Consul and releases before 0.4 send
 /// no term.
 void Core::handle(Message& message, TimeoutNow& /*request*/) {
-  if (message.term != hard_.term && (message.term != 0 || leader_echoes_)) return;
+  if (message.term != (leader_is_older_ ? 0 : hard_.term)) return;
   if (role_ == Role::kFollower && message.from == leader_ && may_lead()) stand(true);
 }
 

@@ -421,7 +421,6 @@ class Core {
   void finish_change();
   void ask_to_stand(const Progress& successor);
   Time last_majority() const;
-  bool may_break_lease(const Progress& follower) const;
   void serve_reads();
   void answer_read(const Read& read, Index index);
   void ask_leader();
@@ -465,7 +464,7 @@ class Core {
   Time election_at_{};
   Time contact_{}, heartbeat_{};  ///< when the leader was last heard, and its last heartbeat
   Duration pace_{};               ///< of its heartbeats
-  bool leader_echoes_ = false;    ///< the leader runs 0.4 or later
+  bool leader_is_older_ = false;  ///< it runs Consul or a release before 0.4
   Index leader_commit_ = 0;       ///< the highest that the present leader has announced
   Duration backlog_left_{};       ///< while positive, messages may have waited in a socket
   Freshness freshness_;

@@ -117,19 +117,19 @@ Time Core::last_majority() const {
   });
 }
 
-/// Consul and releases before 0.4 obey a TimeoutNow that an earlier term has delayed, and voters ignore the
-/// lease in the election that follows. A server that has not answered may run such a release, but cannot win
-/// without the last committed entry.
-bool Core::may_break_lease(const Progress& follower) const {
-  return follower.stamp == kNoStamp && (follower.answered != Time{} || follower.offered() >= commit_);
-}
-
 /// Those who have answered promised not to vote for anybody else for their election timeout, by their clocks.
 /// The tenth that is missing is what clocks may differ.
+///
+/// Consul and releases before 0.4 obey a TimeoutNow that is delayed from an earlier term, and voters ignore
+/// the lease in the election that follows. A silent server may run such a release by now. It cannot win
+/// without the last committed entry; if it may have that entry, the lease needs its answer too.
 Time Core::lease_until() const {
   if (!ready() || !has_lease_) return {};
-  if (std::ranges::any_of(followers_, [&](const Progress& each) { return may_break_lease(each); })) return {};
-  const Time heard = last_majority();
+  Time heard = last_majority();
+  for (const Progress& each : followers_) {
+    if (each.answered != Time{} && each.stamp == kNoStamp) return {};
+    if (each.offered() >= commit_) heard = std::min(heard, each.answered);
+  }
   const Duration promised = options_.shortest_timeout > Duration::zero()
                                 ? std::min(options_.shortest_timeout, options_.election_timeout)
                                 : options_.election_timeout;

@@ -5,6 +5,7 @@
 #include <array>
 #include <chrono>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <utility>
 #include <variant>
@@ -312,6 +313,47 @@ TEST_CASE_METHOD(ScriptedCore, "A silent server blocks the lease only while it c
   CHECK(core->lease_until() <= now);
   commit_command();
   CHECK(core->lease_until() > now);
+}
+
+TEST_CASE_METHOD(ScriptedCore, "A server that falls silent may return as an older release", "[raft][core]") {
+  become_leader();
+  acknowledge("c");
+  commit_command();
+  REQUIRE(core->lease_until() > now);
+  now += core->options().election_timeout;
+  acknowledge("b");
+  CHECK(core->lease_until() <= now);
+  for (int beyond_its_window = 0; beyond_its_window < 2; ++beyond_its_window) commit_command();
+  CHECK(core->lease_until() > now);
+}
+
+TEST_CASE_METHOD(ScriptedCore, "A snapshot does not show that a leader is older", "[raft][core]") {
+  receive("c", 2, AppendRequest{});
+  SnapshotRequest snapshot{{{3, 9}, core->configuration(), 1}, std::make_shared<std::string>(8, '\0')};
+  receive("b", 3, snapshot);
+  REQUIRE(core->leader() == "b");
+  receive("b", 0, TimeoutNow{});
+  CHECK(core->term() == 3);
+  receive("b", 3, TimeoutNow{});
+  CHECK(core->term() == 4);
+}
+
+TEST_CASE_METHOD(ScriptedCore, "Only the cluster ID lets a server vote for an unknown candidate",
+                 "[raft][core]") {
+  // Without it, the candidate may belong to a cluster that this server has left.
+  const auto grants = [&](Position last, ClusterId cluster) {
+    core->receive(now, {"d", id, 5, {}, VoteRequest{last}, {cluster, cluster != 0}});
+    return std::get<VoteReply>(flush().at(0).body).granted;
+  };
+  CHECK_FALSE(grants({2, 2}, 0));
+  CHECK_FALSE(grants({2, 2}, 8));
+  disk.hard.cluster = 8;
+  restart();
+  now += core->options().election_timeout;
+  CHECK_FALSE(grants({2, 2}, 0));
+  CHECK_FALSE(grants(core->last(), 8));
+  CHECK(core->term() == 1);
+  CHECK(grants({2, 2}, 8));
 }
 
 TEST_CASE_METHOD(ScriptedCore, "A transfer to a server that lacks entries does not raise the term",

@@ -278,19 +278,39 @@ TEST_CASE("A log without an ID is not taken for that of a cluster founded with o
   CHECK(world.has_logged(stranger, "a cluster without an ID"));
 }
 
-TEST_CASE("A server votes for a member that was added while it was away", "[raft][identity]") {
+TEST_CASE("A server votes for a member that was added while it was away, given the cluster ID",
+          "[raft][identity]") {
   World world(3);
   world.write("one");
-  REQUIRE(world.agreed("one "));
-  const std::size_t leader = world.await_leader(), away = (leader + 1) % 3, leaving = (leader + 2) % 3;
-  world.stop(away);
+  world.replace(world.await_leader(), "backup ", 1000);  // the entry with the ID leaves the log
+  REQUIRE(world.agreed("backup "));
+  world.simulation.run_for(1s);
+  const bool has_id = GENERATE(true, false);
+  for (std::size_t at = 0; at < 3; ++at) {
+    world.stop(at);
+    if (!has_id) REQUIRE(world.places[at].machine->files().remove("/data/raft/cluster-id").ok());
+  }
+  for (const std::size_t at : {0, 1}) REQUIRE(world.start(at).ok());
+  const std::size_t leader = world.await_leader(), away = 2, leaving = 1 - leader;
   change_members(world, Change::Kind::kAddVoter, world.add());
   change_members(world, Change::Kind::kRemove, leaving);
+  REQUIRE((cluster_of(world, leader) != 0) == has_id);
   world.stop(leaving);
   world.stop(leader);
   REQUIRE(world.start(away).ok());
+  if (!has_id) {
+    world.simulation.run_for(30s);
+    REQUIRE_FALSE(world.leader());
+    const std::size_t added = 3;
+    for (const std::size_t at : {away, added}) {
+      world.stop(at);
+      world.places[at].recover = {{Server::kVoter, World::id(away), World::address(away)},
+                                  {Server::kVoter, World::id(added), World::address(added)}};
+      REQUIRE(world.start(at).ok());
+    }
+  }
   world.write("two");
-  CHECK(world.agreed("one two "));
+  CHECK(world.agreed("backup two "));
 }
 
 }  // namespace

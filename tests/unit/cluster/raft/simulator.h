@@ -69,7 +69,6 @@ class Simulator {
       machines_[i].id = id(i);
       machines_[i].drift = static_cast<std::int64_t>(draw_.below(2 * faults_.drift + 1)) - faults_.drift;
       machines_[i].timeout = millis(faults_.unequal && draw_.below(2) == 0 ? 4000 : 1000);
-      machines_[i].older = faults_.older && draw_.below(3) == 0;
       machines_[i].known_new = i >= servers_;  // it may be made a voter without a log
       if (i >= servers_) continue;
       (void)machines_[i].disk.append(std::span(&first, 1));
@@ -85,8 +84,11 @@ class Simulator {
     run_until(now_ + safety);
     if (!failure_.empty()) return failure_;
     heal();
-    const Time patience = now_ + std::chrono::seconds(60);
-    while (failure_.empty() && now_ < patience && !settled()) run_until(now_ + millis(250));
+    await_rest();
+    if (failure_.empty() && lacks_leader_for_id()) {
+      give_cluster_id();
+      await_rest();
+    }
     if (failure_.empty() && !settled()) fail("the cluster does not come to rest: " + unsettled_);
     // Nobody asks for anything any more: all that was accepted must be everywhere.
     std::erase_if(events_, [](const Event& event) { return event.what == kClient; });
@@ -184,7 +186,7 @@ class Simulator {
     Duration timeout{}, jumped{};
     bool known_new = false;  ///< its peers confirm that it has lost no data
     bool older = false;      ///< see omit_transfer_fields()
-    Time slow_until{};
+    Time slow_until{}, crashed_at{};
     std::deque<std::variant<SnapshotRequest, Entry>> backlog{};  ///< committed, and not yet applied
     std::deque<Proposal> proposals{};
     Index unsafe = kSafe;  ///< with Lies::sync_nothing: what a crash takes from here on
@@ -310,6 +312,8 @@ class Simulator {
     ++machine.life;
     machine.wake_at = kNever;
     machine.led = false;
+    // Changing the release takes longer than a lease.
+    if (faults_.older && now_ - machine.crashed_at > millis(1000)) machine.older = draw_.below(3) == 0;
     const CoreOptions options{
         .election_timeout = machine.timeout,
         .shortest_timeout = lies_.lease_of_own ? Duration() : millis(1000),
@@ -329,6 +333,7 @@ class Simulator {
     if (machine.core == nullptr) return;
     ++machine.life;
     machine.crash(draw_.below(8));
+    machine.crashed_at = now_;
     if (machine.unsafe != kSafe) (void)machine.disk.cut_behind(machine.unsafe);
     machine.unsafe = kSafe;
     machine.proposals.clear();
@@ -469,7 +474,7 @@ class Simulator {
     if (auto* request = std::get_if<SnapshotRequest>(&message.body))
       machines_[from].load_snapshot(message, *request);
     const std::size_t to = number(message.to);
-    if (machines_[from].older || machines_[to].older) omit_transfer_fields(message);
+    if (machines_[from].older) omit_transfer_fields(message);
     if (blocked_[from][to] || happens(faults_.loss)) return lose(std::move(message));
     Duration delay = std::chrono::microseconds(50 + draw_.below(1000));
     if (happens(faults_.late)) delay += millis(draw_.below(2000));
@@ -512,6 +517,7 @@ class Simulator {
     }
     if (auto* snapshot = std::get_if<SnapshotRequest>(&message.body))
       snapshot->committed = lies_.trust_restores;
+    if (machine.older) omit_transfer_fields(message);
     if (!machine.core->admits(message)) return lose(std::move(message));
     machine.core->receive(clock(machine), std::move(message));
     settle(at);
@@ -713,6 +719,38 @@ class Simulator {
     }
     goal_ = acknowledged_ + 5;
     reads_lost_ = reads_.size() - reads_done_;  // with servers that have fallen
+  }
+
+  void await_rest() {
+    const Time patience = now_ + std::chrono::seconds(60);
+    while (failure_.empty() && now_ < patience && !settled()) run_until(now_ + millis(250));
+  }
+
+  /// Without the cluster ID, a server refuses a candidate whose addition it has missed. An operator then
+  /// recovers the cluster; see "Cluster identity" in docs/operators/cluster.md.
+  bool lacks_leader_for_id() {
+    if (machines_[leader_or_any()].core->role() == Role::kLeader) return false;
+    return std::ranges::any_of(machines_, [&](const Simulated& candidate) {
+      if (!candidate.core || !candidate.core->configuration().votes(candidate.id)) return false;
+      return std::ranges::any_of(machines_, [&](const Simulated& voter) {
+        return voter.core && voter.core->cluster_id() == 0 &&
+               candidate.core->configuration().votes(voter.id) &&
+               !voter.core->configuration().votes(candidate.id) &&
+               candidate.core->last() > voter.core->last();
+      });
+    });
+  }
+
+  /// Changes nothing else, so the run still fails if there is another cause.
+  void give_cluster_id() {
+    if (cluster_id_ == 0) cluster_id_ = 1;
+    for (std::size_t i = 0; i < kMostServers; ++i) {
+      if (machines_[i].core == nullptr) continue;
+      crash(i);
+      machines_[i].disk.hard.cluster = cluster_id_;
+      start(i);
+    }
+    reads_lost_ = reads_.size() - reads_done_;
   }
 
   /// Whether somebody leads, new entries are accepted, and all members have the same state.
