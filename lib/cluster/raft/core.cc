@@ -515,8 +515,7 @@ void Core::handle(Message& message, VoteRequest& request) {
       members.servers.empty() ||
       (hard_.cluster != 0 && message.cluster.id == hard_.cluster && request.last > log_.last());
   if (!outdated && members.find(message.from) == nullptr) return answer(message, reply);
-  const bool is_successor = request.transfer && is_complete(request.last);
-  if (has_promised(message.from) && !is_successor) return answer(message, reply);
+  if (has_promised(message.from) && !request.transfer) return answer(message, reply);
   if (message.term < hard_.term) return answer(message, reply);
   if (abstains(request.last)) {
     output_.changed |= !std::exchange(abstained_, true);

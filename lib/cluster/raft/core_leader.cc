@@ -121,12 +121,13 @@ Time Core::last_majority() const {
 /// The tenth that is missing is what clocks may differ.
 ///
 /// Consul and releases before 0.4 obey a TimeoutNow that is delayed from an earlier term, and voters ignore
-/// the lease in the election that follows. A silent server may run such a release by now. It cannot win
-/// without the last committed entry; if it may have that entry, the lease needs its answer too.
+/// the lease in the election that follows. A voter that has been silent for a lease may run such a release by
+/// now. It cannot win without the last committed entry; if it may have that, the lease needs its answer too.
 Time Core::lease_until() const {
   if (!ready() || !has_lease_) return {};
   Time heard = last_majority();
   for (const Progress& each : followers_) {
+    if (is_settled() && !configuration().votes(each.id())) continue;
     if (each.answered != Time{} && each.stamp == kNoStamp) return {};
     if (each.offered() >= commit_) heard = std::min(heard, each.answered);
   }

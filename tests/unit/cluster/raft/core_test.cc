@@ -253,7 +253,8 @@ TEST_CASE_METHOD(ScriptedCore, "A leadership transfer that times out does not re
   const Time end = now + 2 * core->options().election_timeout;
   while (now < end) {
     next_timeout();
-    acknowledge();
+    acknowledge("b");
+    acknowledge("c");
   }
   REQUIRE(core->ready());
   REQUIRE_FALSE(core->transferring());
@@ -356,13 +357,26 @@ TEST_CASE_METHOD(ScriptedCore, "Only the cluster ID lets a server vote for an un
   CHECK(grants({2, 2}, 8));
 }
 
-TEST_CASE_METHOD(ScriptedCore, "A transfer to a server that lacks entries does not raise the term",
+TEST_CASE_METHOD(ScriptedCore, "An older server stops blocking the lease once its demotion is committed",
+                 "[raft][core]") {
+  become_leader();
+  acknowledge("b");
+  acknowledge("c", 0);
+  REQUIRE(core->change(now, {Change::Kind::kDemote, "c", "c:1"}).ok());
+  flush();
+  CHECK(core->lease_until() <= now);
+  acknowledge("b");
+  CHECK(core->lease_until() > now);
+}
+
+TEST_CASE_METHOD(ScriptedCore, "A transfer that fails does not release a voter from the lease",
                  "[raft][core]") {
   receive("b", 2, AppendRequest{{1, 1}, 0, {{2, 2, EntryType::kNoop, ""}}});
-  receive("c", 3, VoteRequest{.last = {1, 1}, .transfer = true});
-  CHECK(core->term() == 2);
-  const auto sent = receive("c", 3, VoteRequest{.last = core->last(), .transfer = true});
-  CHECK(std::get<VoteReply>(sent.at(0).body).granted);
+  const auto sent = receive("c", 3, VoteRequest{.last = {1, 1}, .transfer = true});
+  CHECK_FALSE(std::get<VoteReply>(sent.at(0).body).granted);
+  REQUIRE(core->term() == 3);
+  CHECK_FALSE(grants_vote("c", 4));
+  CHECK(core->next_wake() >= now + core->options().election_timeout);
 }
 
 }  // namespace

@@ -741,7 +741,7 @@ class Simulator {
     });
   }
 
-  /// Changes nothing else, so the run still fails if there is another cause.
+  /// Restarts the servers with an ID and otherwise the same disks.
   void give_cluster_id() {
     if (cluster_id_ == 0) cluster_id_ = 1;
     for (std::size_t i = 0; i < kMostServers; ++i) {
@@ -860,7 +860,6 @@ class Simulator {
       if (!safe)
         fail("entry " + std::to_string(proven_) + " is committed, but not on the disks of a majority");
     }
-    if (machine.older) return;  // a delayed TimeoutNow can break the lease of such a release
     const Duration more = lies_.lease_for_long ? std::chrono::seconds(2) : Duration();
     if (const Time lease = core.lease_until(); lease == Time{} || lease + more <= clock(machine)) return;
     if (machine.backlog.empty() && machine.applied < acknowledged_)
