@@ -119,16 +119,17 @@ Time Core::last_majority() const {
 
 /// Those who have answered promised not to vote for anybody else for their election timeout, by their clocks.
 /// The tenth that is missing is what clocks may differ.
-///
-/// Consul and releases before 0.4 obey a TimeoutNow that is delayed from an earlier term, and voters ignore
-/// the lease in the election that follows. A voter that has been silent for a lease may run such a release by
-/// now. It cannot win without the last committed entry; if it may have that, the lease needs its answer too.
 Time Core::lease_until() const {
   if (!ready() || !has_lease_) return {};
+  if (!configuration().votes(options_.id)) return {};  // a sole voter leads at once when it restarts
   Time heard = last_majority();
+  // Consul and releases before 0.4 obey a TimeoutNow that is delayed from an earlier term, and voters ignore
+  // the lease in the election that follows. So every server that could win must be known to be newer.
   for (const Progress& each : followers_) {
+    // A majority knows that it has no vote, and makes no exception for a candidate without the cluster ID.
     if (is_settled() && !configuration().votes(each.id())) continue;
     if (each.answered != Time{} && each.stamp == kNoStamp) return {};
+    // A silent server may have been downgraded, which takes longer than a lease.
     if (each.offered() >= commit_) heard = std::min(heard, each.answered);
   }
   const Duration promised = options_.shortest_timeout > Duration::zero()
@@ -255,12 +256,12 @@ void Core::handle(Message& message, AppendReply& reply) {
 }
 
 void Core::handle(Message& message, SnapshotReply& reply) {
-  Progress* from = follower(message.from);
-  if (from != nullptr && reply.outcome == AppendReply::Outcome::kAccepted) {
+  if (Progress* from = follower(message.from);
+      from != nullptr && reply.outcome == AppendReply::Outcome::kAccepted) {
     from->restoring = true;
     from->restoring_since = now_;
   }
-  AppendReply same{reply.outcome, message.ticket.last, true, from != nullptr ? from->stamp : 0};
+  AppendReply same{reply.outcome, message.ticket.last, true};
   handle(message, same);
 }
 

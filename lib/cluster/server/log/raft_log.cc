@@ -66,7 +66,7 @@ Async<model::Outcome> RaftLog::propose(std::string entry, Duration timeout) {
 
 Async<Unit> RaftLog::read_barrier_within(Duration timeout) {
   // Where there are others the lease would do as well, if no clock ever stood still.
-  if (node_->core().configuration().voters() == 1 && node_->reads_at_once() && node_->idle()) return Unit{};
+  if (node_->core().is_alone() && node_->reads_at_once() && node_->idle()) return Unit{};
   return Async<Unit>::pending([this, timeout](Async<Unit>::Callback done) {
     node_->barrier(timeout, [done = std::move(done)](Status passed) mutable {
       passed.ok() ? done(Unit{}) : done(std::move(passed));

@@ -287,9 +287,14 @@ TEST_CASE_METHOD(ScriptedCore, "A leader has no lease beside an older server", "
   CHECK(core->lease_until() <= now);
   acknowledge("c");  // upgraded
   CHECK(core->lease_until() > now);
-  receive("c", core->term(), SnapshotReply{}, {.last = core->last().index, .sent = now});
+  const Time earlier = now - std::chrono::milliseconds(1);
+  receive("c", core->term(), SnapshotReply{}, {.last = core->last().index, .sent = earlier});
   CHECK(core->lease_until() > now);
-  acknowledge("c", 0);  // downgraded
+  if (GENERATE(true, false)) {  // downgraded
+    acknowledge("c", 0);
+  } else {  // which a reply to a snapshot does not rule out
+    receive("c", core->term(), SnapshotReply{}, {.last = core->last().index, .sent = now});
+  }
   CHECK(core->lease_until() <= now);
 }
 
@@ -367,6 +372,19 @@ TEST_CASE_METHOD(ScriptedCore, "An older server stops blocking the lease once it
   CHECK(core->lease_until() <= now);
   acknowledge("b");
   CHECK(core->lease_until() > now);
+}
+
+TEST_CASE_METHOD(ScriptedCore, "A leader that gives up its vote has no lease", "[raft][core]") {
+  become_leader();
+  acknowledge("b");
+  REQUIRE(core->change(now, {Change::Kind::kRemove, "c", "c:1"}).ok());
+  flush();
+  acknowledge("b");
+  REQUIRE(core->lease_until() > now);
+  // "b" becomes the only voter, so it leads at once if it restarts.
+  REQUIRE(core->change(now, {GENERATE(Change::Kind::kDemote, Change::Kind::kRemove), "a", "a:1"}).ok());
+  REQUIRE(core->ready());
+  CHECK(core->lease_until() <= now);
 }
 
 TEST_CASE_METHOD(ScriptedCore, "A transfer that fails does not release a voter from the lease",

@@ -488,6 +488,7 @@ class Simulator {
   /// Releases before 0.4 neither send nor read these fields.
   static void omit_transfer_fields(Message& message) {
     if (std::holds_alternative<TimeoutNow>(message.body)) message.term = 0;
+    if (std::holds_alternative<VoteRequest>(message.body)) message.cluster = {};
     if (auto* request = std::get_if<AppendRequest>(&message.body)) request->echo = 0;
     if (auto* reply = std::get_if<AppendReply>(&message.body)) reply->stamp = 0;
   }
@@ -715,6 +716,7 @@ class Simulator {
     std::make_heap(events_.begin(), events_.end());
     for (std::size_t i = 0; i < kMostServers; ++i) {
       machines_[i].paused_until = machines_[i].stalls_until = machines_[i].full_until = {};
+      machines_[i].older = false;
       if (machines_[i].core == nullptr && machines_[i].life > 0) start(i);
     }
     goal_ = acknowledged_ + 5;
