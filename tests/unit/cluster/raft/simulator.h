@@ -520,7 +520,11 @@ class Simulator {
       snapshot->committed = lies_.trust_restores;
     if (machine.older) omit_transfer_fields(message);
     if (!machine.core->admits(message)) return lose(std::move(message));
+    const bool must_ignore = is_disruptive(machine, message);
+    const std::uint64_t term = machine.core->term();
     machine.core->receive(clock(machine), std::move(message));
+    if (must_ignore && machine.core->term() != term)
+      fail(machine.id + " leaves a leader that it has just heard");
     settle(at);
   }
 
@@ -873,6 +877,14 @@ class Simulator {
       return voter && (voter->role() == Role::kPreCandidate || voter->term() > core.term());
     });
     if (is_abandoned) fail(machine.id + " has a lease, but a majority has given up on it");
+  }
+
+  /// Whether a message asks for a vote against a leader that the recipient has heard within its timeout.
+  bool is_disruptive(const Simulated& recipient, const Message& message) const {
+    const Core& core = *recipient.core;
+    const auto* request = std::get_if<VoteRequest>(&message.body);
+    return request != nullptr && !request->transfer && !core.leader().empty() &&
+           core.leader() != message.from && clock(recipient) - core.last_contact() < recipient.timeout;
   }
 
   /// Nobody votes twice in a term, not even when it has crashed between.
