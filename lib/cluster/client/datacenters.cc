@@ -84,9 +84,7 @@ void Datacenters::on_member(const gossip::Member& member) {
 Result<rpc::Client*> Datacenters::route(const std::string& datacenter) {
   const auto found = others_.find(datacenter);
   if (found != others_.end() && found->second.alive() > 0) return &found->second.rpc();
-  const std::vector<std::string> known = options_.nearest();
-  const bool is_known = std::find(known.begin(), known.end(), datacenter) != known.end();
-  return is_known ? Status(Code::kUnavailable, kOutOfReach) : model::no_path();
+  return options_.exists(datacenter) ? Status(Code::kUnavailable, kOutOfReach) : model::no_path();
 }
 
 template <class T, class Ask>

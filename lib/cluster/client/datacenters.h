@@ -25,6 +25,8 @@ class Datacenters final : public model::Backend {
     std::string own;
     /// All that are known, this one first and then by their distance.
     std::function<std::vector<std::string>()> nearest;
+    /// Whether one is known to exist, even if none of its servers is.
+    std::function<bool(const std::string& datacenter)> exists;
     /// How the servers of one are dialled.
     std::function<rpc::ServerConnection::Dial(const std::string& datacenter)> dial;
   };

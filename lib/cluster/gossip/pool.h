@@ -64,6 +64,8 @@ class Pool {
     return result;
   }
   const Serf& serf() const noexcept { return *serf_; }
+  /// Includes the members from before a restart, also those that have not been met since.
+  const MemberSnapshot& snapshot() const noexcept { return snapshot_; }
   const Keyring& keyring() const noexcept { return *keyring_; }
 
   /// Joins the pools of all that are named, as "[name/]host[:port]"; a host's name stands for all its

@@ -195,6 +195,9 @@ model::Backend& ClusterMember::attach(server::Server& server) {
   options.nearest = [this] {
     return pools_ != nullptr ? pools_->nearest_datacenters() : std::vector{parts_.config.datacenter};
   };
+  options.exists = [this](const std::string& datacenter) {
+    return pools_ != nullptr && pools_->knows_datacenter(datacenter);
+  };
   options.dial = [this](const std::string& datacenter) { return parts_.tls.dial(datacenter); };
   datacenters_ = std::make_unique<client::Datacenters>(parts_.env, server, std::move(options));
   return *datacenters_;

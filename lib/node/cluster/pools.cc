@@ -415,6 +415,15 @@ std::vector<std::string> Pools::nearest_datacenters() const {
   return names;
 }
 
+bool Pools::knows_datacenter(const std::string& datacenter) const {
+  const std::vector<std::string> met = nearest_datacenters();
+  if (std::ranges::count(met, datacenter) > 0) return true;
+  if (met.size() > 1 || wan_.pool == nullptr) return false;
+  const std::string suffix = "." + datacenter;
+  return std::ranges::any_of(wan_.pool->snapshot().alive,
+                             [&](const auto& member) { return member.first.ends_with(suffix); });
+}
+
 std::vector<model::Member> Pools::members(bool wan) const {
   std::vector<model::Member> members;
   const Part& part = wan ? wan_ : lan_;

@@ -339,6 +339,22 @@ TEST_CASE("datacenters answer for each other, the nearest first, and one that is
   CHECK(fleet.find(0, "web", in_datacenter("near")) == "Remote DC has no server currently reachable");
 }
 
+TEST_CASE("a restarted server does not deny a datacenter that it has yet to rejoin", "[node][client]") {
+  Fleet fleet(1, 1);
+  const std::size_t far = fleet.add_datacenter("far");
+  REQUIRE(fleet.wait_for(fleet.offer(far, "web")).ok());
+  fleet.world.run_for(1min);
+  fleet.isolate(far);
+  fleet.world.run_for(GENERATE(0min, 5min));
+  fleet.crash(0);
+  fleet.restart(0);
+  // DNS turns the first into SERVFAIL, and the second into NXDOMAIN.
+  CHECK(fleet.find(0, "web", in_datacenter("far")) == "Remote DC has no server currently reachable");
+  CHECK(fleet.find(0, "web", in_datacenter("ar")) == "No path to datacenter");
+  fleet.isolate(far, false);
+  CHECK(fleet.eventually([&] { return fleet.find(0, "web", in_datacenter("far")) == "far "; }, 5min));
+}
+
 TEST_CASE("a client agent's last known answers are bounded in bytes", "[node][client]") {
   Fleet fleet(1, 1);
   const std::size_t client = fleet.add("c1");
