@@ -266,6 +266,10 @@ Status Pool::open() {
     if (name != serf.swim.name) previous.push_back(name + "/" + address);
   for (std::size_t left = previous.size(); left > 1; --left)
     std::swap(previous[env_.random().below(left)], previous[left - 1]);
+  if (!previous.empty()) {
+    forget_timer_ = env_.make_timer();
+    forget_timer_->start(serf.reconnect_timeout, [this] { forget_unmet(); });
+  }
   rejoin(std::move(previous));
   return {};
 }
@@ -576,6 +580,12 @@ void Pool::load_snapshot() {
   options_.serf.clock = snapshot_.clock;
   options_.serf.event_clock = snapshot_.event_clock;
   options_.serf.query_clock = snapshot_.query_clock;
+}
+
+/// Serf reaps only members that it has met since the start.
+void Pool::forget_unmet() {
+  const auto is_unmet = [&](const auto& member) { return !serf_->members().contains(member.first); };
+  if (std::erase_if(snapshot_.alive, is_unmet) > 0) snapshot_changed();
 }
 
 std::string Pool::snapshot_text() const {

@@ -64,7 +64,7 @@ class Pool {
     return result;
   }
   const Serf& serf() const noexcept { return *serf_; }
-  /// Includes the members from before a restart, also those that have not been met since.
+  /// Includes members that have not been met since a restart, until the reconnect timeout.
   const MemberSnapshot& snapshot() const noexcept { return snapshot_; }
   const Keyring& keyring() const noexcept { return *keyring_; }
 
@@ -115,6 +115,7 @@ class Pool {
   std::size_t buffered() const;
   void snapshot_changed(Duration delay = kSnapshotDelay);
   void write_snapshot();
+  void forget_unmet();
   std::string snapshot_text() const;
   void log(Level level, const std::string& message) const {
     env_.log().write(level, options_.log_unit, message);
@@ -130,7 +131,7 @@ class Pool {
   std::unique_ptr<Serf> serf_;
   std::unique_ptr<env::Listener> listener_;
   std::unique_ptr<env::DatagramSocket> socket_;
-  std::unique_ptr<env::Timer> timer_, snapshot_timer_, reclaim_timer_;
+  std::unique_ptr<env::Timer> timer_, snapshot_timer_, reclaim_timer_, forget_timer_;
   Status join_failure_, name_conflict_;
   std::unique_ptr<env::Workers> workers_;
   Time armed_ = kNever;

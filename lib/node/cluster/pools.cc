@@ -416,9 +416,8 @@ std::vector<std::string> Pools::nearest_datacenters() const {
 }
 
 bool Pools::knows_datacenter(const std::string& datacenter) const {
-  const std::vector<std::string> met = nearest_datacenters();
-  if (std::ranges::count(met, datacenter) > 0) return true;
-  if (met.size() > 1 || wan_.pool == nullptr) return false;
+  if (std::ranges::count(nearest_datacenters(), datacenter) > 0) return true;
+  if (wan_.pool == nullptr) return false;
   const std::string suffix = "." + datacenter;
   return std::ranges::any_of(wan_.pool->snapshot().alive,
                              [&](const auto& member) { return member.first.ends_with(suffix); });

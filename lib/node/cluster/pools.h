@@ -79,7 +79,7 @@ class Pools {
 
   /// All datacenters: this one, then the others by the median of the round trips to their servers.
   std::vector<std::string> nearest_datacenters() const;
-  /// Whether it is among those, or was before a restart since which this server has met no other datacenter.
+  /// Whether it is among those, or has a server that is remembered from before a restart.
   bool knows_datacenter(const std::string& datacenter) const;
   /// By name; none of a pool that it is not in.
   std::vector<model::Member> members(bool wan) const;

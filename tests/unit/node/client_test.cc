@@ -340,8 +340,9 @@ TEST_CASE("datacenters answer for each other, the nearest first, and one that is
 }
 
 TEST_CASE("a restarted server does not deny a datacenter that it has yet to rejoin", "[node][client]") {
-  Fleet fleet(1, 1);
+  Fleet fleet(1, 1, [](agent::Config& config) { config.wan.reconnect_timeout = 20min; });
   const std::size_t far = fleet.add_datacenter("far");
+  if (GENERATE(false, true)) fleet.add_datacenter("near");
   REQUIRE(fleet.wait_for(fleet.offer(far, "web")).ok());
   fleet.world.run_for(1min);
   fleet.isolate(far);
@@ -351,8 +352,10 @@ TEST_CASE("a restarted server does not deny a datacenter that it has yet to rejo
   // DNS turns the first into SERVFAIL, and the second into NXDOMAIN.
   CHECK(fleet.find(0, "web", in_datacenter("far")) == "Remote DC has no server currently reachable");
   CHECK(fleet.find(0, "web", in_datacenter("ar")) == "No path to datacenter");
-  fleet.isolate(far, false);
-  CHECK(fleet.eventually([&] { return fleet.find(0, "web", in_datacenter("far")) == "far "; }, 5min));
+  fleet.world.run_for(15min);
+  CHECK(fleet.find(0, "web", in_datacenter("far")) == "Remote DC has no server currently reachable");
+  fleet.world.run_for(10min);
+  CHECK(fleet.find(0, "web", in_datacenter("far")) == "No path to datacenter");
 }
 
 TEST_CASE("a client agent's last known answers are bounded in bytes", "[node][client]") {
