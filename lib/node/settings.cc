@@ -144,6 +144,7 @@ gossip::PoolOptions pool_options(const Config& config, const std::string& node_i
     if (!config.disable_keyring_file) options.keyring_file = file + ".keyring";
   }
   options.rejoin_after_leave = config.rejoin_after_leave;
+  options.reaps_snapshot = wan;  // or a removed datacenter would stay known
   options.look_before_joining = true;
   if (wan) options.stream_timeout = std::chrono::seconds(30);
   options.log_unit = wan             ? "agent.server.serf.wan"

@@ -266,7 +266,7 @@ Status Pool::open() {
     if (name != serf.swim.name) previous.push_back(name + "/" + address);
   for (std::size_t left = previous.size(); left > 1; --left)
     std::swap(previous[env_.random().below(left)], previous[left - 1]);
-  if (!previous.empty()) {
+  if (options_.reaps_snapshot) {
     forget_timer_ = env_.make_timer();
     forget_timer_->start(serf.reconnect_timeout, [this] { forget_unmet(); });
   }

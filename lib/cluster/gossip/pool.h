@@ -31,6 +31,7 @@ struct PoolOptions {
   std::string keyring_file{};       ///< where keys are kept; empty: nowhere
   std::string snapshot_file{};      ///< where it is kept whom to join again; empty: nowhere
   bool rejoin_after_leave = false;
+  bool reaps_snapshot = false;  ///< forgets its members that are not met within the reconnect timeout
   /// Looks first who is there, and tells nothing of itself where SwimOptions::admit refuses somebody.
   bool look_before_joining = false;
   /// Whether a member would refuse this one in turn. It is then asked all the same, so that both can report
@@ -64,7 +65,7 @@ class Pool {
     return result;
   }
   const Serf& serf() const noexcept { return *serf_; }
-  /// Includes members that have not been met since a restart, until the reconnect timeout.
+  /// Includes members that have not been met since a restart.
   const MemberSnapshot& snapshot() const noexcept { return snapshot_; }
   const Keyring& keyring() const noexcept { return *keyring_; }
 

@@ -418,9 +418,10 @@ std::vector<std::string> Pools::nearest_datacenters() const {
 bool Pools::knows_datacenter(const std::string& datacenter) const {
   if (std::ranges::count(nearest_datacenters(), datacenter) > 0) return true;
   if (wan_.pool == nullptr) return false;
-  const std::string suffix = "." + datacenter;
-  return std::ranges::any_of(wan_.pool->snapshot().alive,
-                             [&](const auto& member) { return member.first.ends_with(suffix); });
+  return std::ranges::any_of(wan_.pool->snapshot().alive, [&](const auto& member) {
+    const std::string_view name = member.first;  // "node.datacenter"
+    return name.substr(name.rfind('.') + 1) == datacenter;
+  });
 }
 
 std::vector<model::Member> Pools::members(bool wan) const {

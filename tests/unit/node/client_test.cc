@@ -356,6 +356,8 @@ TEST_CASE("a restarted server does not deny a datacenter that it has yet to rejo
   CHECK(fleet.find(0, "web", in_datacenter("far")) == "Remote DC has no server currently reachable");
   fleet.world.run_for(10min);
   CHECK(fleet.find(0, "web", in_datacenter("far")) == "No path to datacenter");
+  fleet.isolate(far, false);
+  CHECK(fleet.eventually([&] { return fleet.find(0, "web", in_datacenter("far")) == "far "; }, 5min));
 }
 
 TEST_CASE("a client agent's last known answers are bounded in bytes", "[node][client]") {
