@@ -69,7 +69,10 @@ TEST_CASE("the queued heartbeat of a dead instance does not renew its TTL", "[no
 }
 
 TEST_CASE("no abandoned write overtakes the next one, wherever it is delayed", "[node][agentless]") {
-  OrderFleet fleet([](agent::Config& config) { config.raft_multiplier = 10; });
+  OrderFleet fleet([](agent::Config& config) {
+    config.raft_multiplier = 10;
+    config.rpc_hold_timeout = 20s;  // the longest pause deposes a leader, and an election can take 10 s
+  });
   std::mt19937 random(GENERATE(1U, 2U, 3U));
   for (int round = 0; round < 60; ++round) {
     REQUIRE(fleet.enrol("a", kLongTtl) == "200 ");
