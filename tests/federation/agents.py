@@ -86,8 +86,8 @@ class Agent(BaseAgent, Supervised):
     def value(self, method, path, body=None, **options):
         return self.call(method, path, body, **options).value
 
-    def dns(self, name, record="A"):
-        """Sorted addresses (A) or ports (SRV)."""
+    def dns_exchange(self, name, record):
+        """The question and the reply, in wire format."""
         question = b"".join(bytes([len(label)]) + label.encode() for label in name.split(".")) + b"\0"
         question += struct.pack(">HH", {"A": 1, "SRV": 33}[record], 1)
         try:
@@ -95,9 +95,17 @@ class Agent(BaseAgent, Supervised):
                 connection.settimeout(3)
                 connection.connect((self.address, 8600))
                 connection.send(struct.pack(">6H", 1, 0x0100, 1, 0, 0, 0) + question)
-                reply = connection.recv(4096)
+                return question, connection.recv(4096)
         except OSError as problem:
             raise Failure(f"DNS {name} at {self.name}: {type(problem).__name__} {problem}") from None
+
+    def dns_code(self, name):
+        code = self.dns_exchange(name, "A")[1][3] & 0x0F
+        return {0: "NOERROR", 2: "SERVFAIL", 3: "NXDOMAIN"}.get(code, code)
+
+    def dns(self, name, record="A"):
+        """Sorted addresses (A) or ports (SRV)."""
+        question, reply = self.dns_exchange(name, record)
         answers, at = [], 12 + len(question)
         for _ in range(struct.unpack(">H", reply[6:8])[0]):
             while 0 < reply[at] < 0xC0:  # a name: labels up to a zero or a two-byte pointer

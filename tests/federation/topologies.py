@@ -1,4 +1,4 @@
-"""Peering with several servers, client agents and peers, and the upgrade of a secondary datacenter."""
+"""Peering with several servers, client agents and peers; a restart in a WAN partition; the upgrade of a secondary datacenter."""
 
 import signal
 
@@ -80,6 +80,22 @@ def several_peers(role, other_role):
             everywhere(servers, path, lambda server, path=path: instances(server.get(path)), wanted)
 
 
+def restart_in_partition():
+    """Resolvers cache NXDOMAIN, so it must not stand for a datacenter that is only unreachable."""
+    with step("a lookup in another datacenter succeeds", needed=True):
+        primary = found("other", "dc1")
+        secondary = sites.federate("other", "dc2", primary)
+        until("dc2", lambda: primary.dns("consul.service.dc2.consul"), [secondary.address], SOON)
+    with sites.cut(primary, secondary), step("after a restart in a partition, only an unknown datacenter is denied"):
+        primary.kill(signal.SIGTERM)
+        primary.start()
+        primary.wait_until_it_leads()
+        sites.stays("dc2", lambda: primary.dns_code("consul.service.dc2.consul"), "SERVFAIL")
+        expect("dc3", primary.dns_code("consul.service.dc3.consul"), "NXDOMAIN")
+    with step("the lookup succeeds again after the partition"):
+        until("dc2", lambda: primary.dns("consul.service.dc2.consul"), [secondary.address], AGAIN)
+
+
 def upgrade():
     """The reference is release 245e1eb, whose secondaries have their own root and entries."""
     def replace(server):
@@ -110,5 +126,6 @@ def upgrade():
 SCENARIOS = {
     "several-peers": lambda: several_peers("other", "real"),
     "several-peers-back": lambda: several_peers("real", "other"),
+    "restart-in-partition": restart_in_partition,
     "upgrade": upgrade,
 }
