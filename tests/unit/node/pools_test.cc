@@ -325,6 +325,25 @@ TEST_CASE("An agent finds its pool again after a restart", "[api][pools]") {
   CHECK(server.sees("two 1"));
 }
 
+TEST_CASE("Saved LAN addresses outlast the reconnect timeout while nobody answers", "[api][pools]") {
+  Machines machines;
+  agent::Config config;
+  config.data_dir = "/data";
+  config.lan.reconnect_timeout = 20min;
+  Server server(machines.world, machines.one, config);
+  std::optional<Other> serf(machines.two);
+  REQUIRE(server.join("two").empty());
+  machines.world.run_for(5s);
+  server.agent.reset();
+  serf.reset();
+  server.start();
+  machines.world.run_for(30min);
+  server.agent.reset();
+  serf.emplace(machines.two);  // without a snapshot, so it does not look for the agent
+  server.start();
+  CHECK(server.sees("two 1"));
+}
+
 TEST_CASE("Who is not of the allowed networks stays outside", "[api][pools]") {
   Machines machines;
   Other serf(machines.two);
