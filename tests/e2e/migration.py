@@ -98,8 +98,12 @@ def roll_back():
     voters = (*NEW, BACK)
     healthy_leader(voters)
     (identifier,) = (row["ID"] for row in call(NEW[0], "operator/raft/configuration")["Servers"] if row["Node"] == "back")
+    log = pathlib.Path("back.log")
+    before = len(log.read_text())
     cli(NEW[0], f"operator raft transfer-leader -id={identifier}")
     wait_for("the Consul leader", lambda: call(CLIENT, "status/leader") == f"{BACK}:8300")
+    lines = log.read_text()[before:]
+    assert "election won" in lines and "heartbeat timeout reached" not in lines, lines  # the transfer started the election
     check_client()
 
 
