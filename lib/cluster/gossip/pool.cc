@@ -267,8 +267,8 @@ Status Pool::open() {
   for (std::size_t left = previous.size(); left > 1; --left)
     std::swap(previous[env_.random().below(left)], previous[left - 1]);
   if (options_.reaps_snapshot) {
-    forget_timer_ = env_.make_timer();
-    forget_timer_->start(serf.reconnect_timeout, [this] { forget_unmet(); });
+    unmet_timer_ = env_.make_timer();
+    retry_unmet(serf.reconnect_timeout);
   }
   rejoin(std::move(previous));
   return {};
@@ -582,10 +582,25 @@ void Pool::load_snapshot() {
   options_.serf.query_clock = snapshot_.query_clock;
 }
 
-/// Serf reaps only members that it has met since the start.
-void Pool::forget_unmet() {
-  const auto is_unmet = [&](const auto& member) { return !serf_->members().contains(member.first); };
-  if (std::erase_if(snapshot_.alive, is_unmet) > 0) snapshot_changed();
+/// Serf retries and reaps only failed members that it has met since the start. This does the same for the
+/// other members of the snapshot: one attempt per reconnect interval, until `remaining` has passed.
+void Pool::retry_unmet(Duration remaining) {
+  const Duration delay = std::min(remaining, options_.serf.reconnect_interval);
+  unmet_timer_->start(delay, [this, remaining = remaining - delay] {
+    std::vector<std::string> unmet;
+    for (const auto& [name, address] : snapshot_.alive)
+      if (!serf_->members().contains(name)) unmet.push_back(name);
+    if (unmet.empty() || left_) return;
+    if (remaining == Duration::zero()) {
+      for (const std::string& name : unmet) snapshot_.alive.erase(name);
+      return snapshot_changed();
+    }
+    retry_unmet(remaining);
+    const std::string& name = unmet[env_.random().below(unmet.size())];
+    if (const auto at = env::Endpoint::parse(snapshot_.alive.at(name), serf_->options().swim.address.port))
+      serf_->swim().join(to_address(*at), name);
+    settle();
+  });
 }
 
 std::string Pool::snapshot_text() const {

@@ -31,7 +31,7 @@ struct PoolOptions {
   std::string keyring_file{};       ///< where keys are kept; empty: nowhere
   std::string snapshot_file{};      ///< where it is kept whom to join again; empty: nowhere
   bool rejoin_after_leave = false;
-  bool reaps_snapshot = false;  ///< forgets its members that are not met within the reconnect timeout
+  bool reaps_snapshot = false;  ///< retries its unmet members until the reconnect timeout, then forgets them
   /// Looks first who is there, and tells nothing of itself where SwimOptions::admit refuses somebody.
   bool look_before_joining = false;
   /// Whether a member would refuse this one in turn. It is then asked all the same, so that both can report
@@ -116,7 +116,7 @@ class Pool {
   std::size_t buffered() const;
   void snapshot_changed(Duration delay = kSnapshotDelay);
   void write_snapshot();
-  void forget_unmet();
+  void retry_unmet(Duration remaining);
   std::string snapshot_text() const;
   void log(Level level, const std::string& message) const {
     env_.log().write(level, options_.log_unit, message);
@@ -132,7 +132,7 @@ class Pool {
   std::unique_ptr<Serf> serf_;
   std::unique_ptr<env::Listener> listener_;
   std::unique_ptr<env::DatagramSocket> socket_;
-  std::unique_ptr<env::Timer> timer_, snapshot_timer_, reclaim_timer_, forget_timer_;
+  std::unique_ptr<env::Timer> timer_, snapshot_timer_, reclaim_timer_, unmet_timer_;
   Status join_failure_, name_conflict_;
   std::unique_ptr<env::Workers> workers_;
   Time armed_ = kNever;

@@ -360,6 +360,40 @@ TEST_CASE("a restarted server does not deny a datacenter that it has yet to rejo
   CHECK(fleet.eventually([&] { return fleet.find(0, "web", in_datacenter("far")) == "far "; }, 5min));
 }
 
+TEST_CASE("datacenters that both restart during a partition find each other after it", "[node][client]") {
+  Fleet fleet(1, 1);
+  const std::size_t far = fleet.add_datacenter("far");
+  REQUIRE(fleet.wait_for(fleet.offer(far, "web")).ok());
+  fleet.world.run_for(1min);
+  fleet.isolate(far);
+  fleet.config_of(far).wan.retry_join.clear();
+  for (const std::size_t server : {std::size_t{0}, far}) {
+    fleet.crash(server);
+    fleet.restart(server);
+  }
+  fleet.world.run_for(10min);
+  fleet.isolate(far, false);
+  CHECK(fleet.eventually([&] { return fleet.find(0, "web", in_datacenter("far")) == "far "; }, 2min));
+}
+
+TEST_CASE("only the saved WAN addresses that stay unreachable expire", "[node][client]") {
+  Fleet fleet(1, 1, [](agent::Config& config) { config.wan.reconnect_timeout = 20min; });
+  const std::size_t far = fleet.add_datacenter("far"), near = fleet.add_datacenter("near");
+  fleet.world.run_for(1min);
+  fleet.crash(far);
+  fleet.crash(near);
+  fleet.wipe(near);  // so that it does not report the failed server
+  fleet.crash(0);
+  fleet.restart(0);
+  fleet.restart(near);
+  fleet.world.run_for(25min);
+  fleet.crash(near);
+  fleet.crash(0);
+  fleet.restart(0);
+  CHECK(fleet.find(0, "web", in_datacenter("near")) == "Remote DC has no server currently reachable");
+  CHECK(fleet.find(0, "web", in_datacenter("far")) == "No path to datacenter");
+}
+
 TEST_CASE("a client agent's last known answers are bounded in bytes", "[node][client]") {
   Fleet fleet(1, 1);
   const std::size_t client = fleet.add("c1");
