@@ -157,8 +157,7 @@ class Pool::Conversation {
       case MessageType::kPushPull: {
         const auto remote = read_push_pull(body);
         if (!remote || exchange_.seq_no != 0) break;
-        if (only_looks_)
-          return finish(peer_would_refuse(*remote) ? Status() : pool_.serf_->swim().admits(*remote));
+        if (only_looks_) return finish(may_join(*remote));
         const Status merged = merge(*remote);
         if (merged.ok()) pool_.check_own_name(*remote);
         return finish(merged);
@@ -178,6 +177,17 @@ class Pool::Conversation {
         break;
     }
     finish(invalid_argument("invalid response"));
+  }
+
+  Status may_join(const PushPull& remote) const {
+    // Operators cannot see or remove a member that is only in the snapshot, so its retries must reach its
+    // pool.
+    if (exchange_.join && !pool_.serf_->members().contains(exchange_.node)) {
+      bool is_listed = false;
+      remote.each_node([&](const NodeState& node) { is_listed |= node.name == exchange_.node; });
+      if (!is_listed) return {Code::kNotFound, "the agent at that address does not know this member"};
+    }
+    return peer_would_refuse(remote) ? Status() : pool_.serf_->swim().admits(remote);
   }
 
   bool peer_would_refuse(const PushPull& remote) const {
@@ -326,14 +336,19 @@ void Pool::settle() {
     const bool is_ping = ping != 0;
     const bool expected = is_ping || exchange.join;  // of who has failed, and is only tried again
     const std::string to = exchange.node + " " + address_text(exchange.to);
-    open_stream(std::move(exchange), [this, ping, is_ping, expected, to](const Status& status) {
+    auto report = [this, ping, is_ping, expected, to](const Status& status) {
       if (status.ok()) return;
       if (is_ping && env::is_refusal(status)) serf_->swim().stream_refused(ping);
       log(expected ? Level::kDebug : Level::kError,
           (is_ping ? "memberlist: Failed fallback TCP ping: "
                    : "memberlist: Push/Pull with " + to + " failed: ") +
               status.message());
-    });
+    };
+    if (exchange.join && options_.look_before_joining) {
+      look_and_reconnect(exchange, std::move(report));
+    } else {
+      open_stream(std::move(exchange), std::move(report));
+    }
   }
   arm();
   if (serf_->events().empty() || delivering_) return;
@@ -407,6 +422,17 @@ void Pool::open_stream(Exchange exchange, UniqueFunction<void(Status)> done, boo
                  if (!stream.ok()) return found->second->finish(env::dial_failure(to, stream.status()));
                  found->second->ask(*std::move(stream));
                });
+}
+
+/// Another agent may have taken the address of the member that is retried.
+void Pool::look_and_reconnect(const Exchange& exchange, UniqueFunction<void(Status)> done) {
+  open_stream(
+      exchange,
+      [this, exchange, done = std::move(done)](const Status& seen) mutable {
+        if (!seen.ok()) return done(seen);
+        open_stream(exchange, std::move(done));
+      },
+      true);
 }
 
 void Pool::accept(std::unique_ptr<env::Stream> stream) {
@@ -583,22 +609,25 @@ void Pool::load_snapshot() {
 }
 
 /// Serf retries and reaps only failed members that it has met since the start. This does the same for the
-/// other members of the snapshot: one attempt per reconnect interval, until `remaining` has passed.
+/// other members of the snapshot, until `remaining` has passed.
 void Pool::retry_unmet(Duration remaining) {
   const Duration delay = std::min(remaining, options_.serf.reconnect_interval);
   unmet_timer_->start(delay, [this, remaining = remaining - delay] {
-    std::vector<std::string> unmet;
-    for (const auto& [name, address] : snapshot_.alive)
-      if (!serf_->members().contains(name)) unmet.push_back(name);
+    auto unmet = snapshot_.alive;
+    std::erase_if(unmet, [&](const auto& member) { return serf_->members().contains(member.first); });
     if (unmet.empty() || left_) return;
     if (remaining == Duration::zero()) {
-      for (const std::string& name : unmet) snapshot_.alive.erase(name);
+      for (const auto& [name, address] : unmet) {
+        log(Level::kInfo, "serf: Forgetting unreachable previously known node: " + name + "/" + address);
+        snapshot_.alive.erase(name);
+      }
       return snapshot_changed();
     }
+    for (const auto& [name, address] : unmet) {
+      if (const auto at = env::Endpoint::parse(address, serf_->options().swim.address.port))
+        serf_->swim().join(to_address(*at), name);
+    }
     retry_unmet(remaining);
-    const std::string& name = unmet[env_.random().below(unmet.size())];
-    if (const auto at = env::Endpoint::parse(snapshot_.alive.at(name), serf_->options().swim.address.port))
-      serf_->swim().join(to_address(*at), name);
     settle();
   });
 }

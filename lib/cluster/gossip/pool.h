@@ -110,6 +110,7 @@ class Pool {
   void exchange_join(const env::Endpoint& at, const std::string& name, bool ignore_old_events,
                      UniqueFunction<void(Status)> done);
   void open_stream(Exchange exchange, UniqueFunction<void(Status)> done, bool only_looks = false);
+  void look_and_reconnect(const Exchange& exchange, UniqueFunction<void(Status)> done);
   void accept(std::unique_ptr<env::Stream> stream);
   void queue_state(std::uint64_t conversation);
   void take_state();

@@ -376,6 +376,23 @@ TEST_CASE("datacenters that both restart during a partition find each other afte
   CHECK(fleet.eventually([&] { return fleet.find(0, "web", in_datacenter("far")) == "far "; }, 2min));
 }
 
+TEST_CASE("a stranger that takes a saved WAN address is not federated", "[node][client]") {
+  Fleet fleet(1, 1);
+  const std::size_t far = fleet.add_datacenter("far");
+  fleet.world.run_for(1min);
+  fleet.crash(far);
+  fleet.crash(0);
+  fleet.restart(0);
+  fleet.world.run_for(1min);
+  fleet.wipe(far);
+  fleet.config_of(far).node_name = fleet.config_of(far).datacenter = "stranger";
+  fleet.config_of(far).wan.retry_join.clear();
+  fleet.restart(far);
+  fleet.world.run_for(5min);
+  CHECK(fleet.find(0, "web", in_datacenter("stranger")) == "No path to datacenter");
+  CHECK(fleet.find(far, "web", in_datacenter("dc1")) == "No path to datacenter");
+}
+
 TEST_CASE("only the saved WAN addresses that stay unreachable expire", "[node][client]") {
   Fleet fleet(1, 1, [](agent::Config& config) { config.wan.reconnect_timeout = 20min; });
   const std::size_t far = fleet.add_datacenter("far"), near = fleet.add_datacenter("near");
