@@ -180,9 +180,7 @@ class Pool::Conversation {
   }
 
   Status may_join(const PushPull& remote) const {
-    // Operators cannot see or remove a member that is only in the snapshot, so its retries must reach its
-    // pool.
-    if (exchange_.join && !pool_.serf_->members().contains(exchange_.node)) {
+    if (exchange_.join) {  // only retry_saved() looks with it
       bool is_listed = false;
       remote.each_node([&](const NodeState& node) { is_listed |= node.name == exchange_.node; });
       if (!is_listed) return {Code::kNotFound, "the agent at that address does not know this member"};
@@ -336,19 +334,14 @@ void Pool::settle() {
     const bool is_ping = ping != 0;
     const bool expected = is_ping || exchange.join;  // of who has failed, and is only tried again
     const std::string to = exchange.node + " " + address_text(exchange.to);
-    auto report = [this, ping, is_ping, expected, to](const Status& status) {
+    open_stream(std::move(exchange), [this, ping, is_ping, expected, to](const Status& status) {
       if (status.ok()) return;
       if (is_ping && env::is_refusal(status)) serf_->swim().stream_refused(ping);
       log(expected ? Level::kDebug : Level::kError,
           (is_ping ? "memberlist: Failed fallback TCP ping: "
                    : "memberlist: Push/Pull with " + to + " failed: ") +
               status.message());
-    };
-    if (exchange.join && options_.look_before_joining) {
-      look_and_reconnect(exchange, std::move(report));
-    } else {
-      open_stream(std::move(exchange), std::move(report));
-    }
+    });
   }
   arm();
   if (serf_->events().empty() || delivering_) return;
@@ -422,17 +415,6 @@ void Pool::open_stream(Exchange exchange, UniqueFunction<void(Status)> done, boo
                  if (!stream.ok()) return found->second->finish(env::dial_failure(to, stream.status()));
                  found->second->ask(*std::move(stream));
                });
-}
-
-/// Another agent may have taken the address of the member that is retried.
-void Pool::look_and_reconnect(const Exchange& exchange, UniqueFunction<void(Status)> done) {
-  open_stream(
-      exchange,
-      [this, exchange, done = std::move(done)](const Status& seen) mutable {
-        if (!seen.ok()) return done(seen);
-        open_stream(exchange, std::move(done));
-      },
-      true);
 }
 
 void Pool::accept(std::unique_ptr<env::Stream> stream) {
@@ -623,13 +605,25 @@ void Pool::retry_unmet(Duration remaining) {
       }
       return snapshot_changed();
     }
-    for (const auto& [name, address] : unmet) {
-      if (const auto at = env::Endpoint::parse(address, serf_->options().swim.address.port))
-        serf_->swim().join(to_address(*at), name);
-    }
+    for (const auto& [name, address] : unmet) retry_saved(name, address);
     retry_unmet(remaining);
-    settle();
   });
+}
+
+/// Another agent may have taken the address, so this joins only a pool that knows the member.
+void Pool::retry_saved(const std::string& name, const std::string& address) {
+  const auto at = env::Endpoint::parse(address, serf_->options().swim.address.port);
+  if (!at) return;
+  const Exchange exchange{.to = to_address(*at), .node = name, .join = true};
+  open_stream(
+      exchange,
+      [this, exchange](const Status& seen) {
+        if (!seen.ok())
+          return log(Level::kDebug, "serf: Failed to re-join " + exchange.node + ": " + seen.message());
+        serf_->swim().join(exchange.to, exchange.node);
+        settle();
+      },
+      true);
 }
 
 std::string Pool::snapshot_text() const {

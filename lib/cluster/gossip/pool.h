@@ -110,7 +110,6 @@ class Pool {
   void exchange_join(const env::Endpoint& at, const std::string& name, bool ignore_old_events,
                      UniqueFunction<void(Status)> done);
   void open_stream(Exchange exchange, UniqueFunction<void(Status)> done, bool only_looks = false);
-  void look_and_reconnect(const Exchange& exchange, UniqueFunction<void(Status)> done);
   void accept(std::unique_ptr<env::Stream> stream);
   void queue_state(std::uint64_t conversation);
   void take_state();
@@ -118,6 +117,7 @@ class Pool {
   void snapshot_changed(Duration delay = kSnapshotDelay);
   void write_snapshot();
   void retry_unmet(Duration remaining);
+  void retry_saved(const std::string& name, const std::string& address);
   std::string snapshot_text() const;
   void log(Level level, const std::string& message) const {
     env_.log().write(level, options_.log_unit, message);

@@ -356,23 +356,21 @@ TEST_CASE("Who is not of the allowed networks stays outside", "[api][pools]") {
   CHECK(server.members().size() == (text.empty() ? 2 : 1));
 }
 
-TEST_CASE("Retrying a failed member does not enter a pool outside the allowed networks", "[api][pools]") {
+TEST_CASE("A partition heals although the other side has a member outside the allowed networks",
+          "[api][pools]") {
   Machines machines;
   agent::Config config;
   config.lan.allowed_cidrs = {machines.one.address() + "/32", machines.two.address() + "/32"};
   Server server(machines.world, machines.one, config);
-  std::optional<Other> serf(machines.two);
+  Other serf(machines.two), outside(machines.three);
   REQUIRE(server.join("two").empty());
-  serf.reset();
-  REQUIRE(server.sees("two 4"));
-  machines.world.run_for(1min);  // a failed member gets gossip for a while
-  serf.emplace(machines.two);
-  Other outside(machines.three);
   outside.pool->join({"two"}, true, [](const Result<std::size_t>&) {});
-  machines.world.run_for(5min);
-  REQUIRE(outside.sees("two") == 1);
-  CHECK(serf->sees("one") == 0);
-  CHECK(outside.sees("one") == 0);
+  machines.world.run_for(10s);
+  for (env::SimEnv* other : {&machines.two, &machines.three}) machines.world.block(machines.one, *other);
+  machines.world.run_for(2min);
+  REQUIRE(server.sees("two 4"));
+  for (env::SimEnv* other : {&machines.two, &machines.three}) machines.world.unblock(machines.one, *other);
+  CHECK(server.sees("two 1"));
 }
 
 TEST_CASE("An agent that is alone in its pools sleeps", "[api][pools]") {
