@@ -147,7 +147,9 @@ struct Words {
     return {.token = text("token"), .datacenter = text("datacenter"), .timeout = time("timeout")};
   }
   d::Read read() const {
-    return {.consistency = has("stale") ? d::Consistency::kStale : d::Read().consistency,
+    return {.consistency = has("stale")        ? d::Consistency::kStale
+                           : has("consistent") ? d::Consistency::kConsistent
+                                               : d::Read().consistency,
             .filter = text("filter"),
             .call = call()};
   }

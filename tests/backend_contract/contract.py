@@ -107,6 +107,12 @@ def reads_keys(server, _):
     expect("the last page", values(actor("list", "config", after="configs/a", limit=1)), {})
     expect("a page beyond the prefix", values(actor("list", "config", after="z", limit=1)), {})
     expect("names", actor("keys", "config", "/")["value"], ["config/", "configs/"])
+    for value in map(str, range(20)):  # the pause keeps the write from the equal watches that are open
+        actor.pause()
+        server.set_key("config/a", value)
+        actor.send("watch_key", f"consistent-{value}", "config/a", consistent=1)
+        actor.resume()
+        expect("the first view of a consistent watch", actor.reply()["result"]["value"]["value"], value)
     expect("a page of names", actor("keys", "config", "/", after="config/", limit=1)["value"], ["configs/"])
     actor.exit()
 

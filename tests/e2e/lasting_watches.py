@@ -308,6 +308,46 @@ def hung_server():
     expect_shown(watches, "old", "when it continues")
 
 
+def add_watch(address, path, version=""):
+    """Adds a watch to a new stream, and returns the stream's further lines."""
+    connection = connect(address, timeout=WITHIN)
+    connection.request("GET", "/v1/watch")
+    lines = map(json.loads, filter(bytes.strip, connection.getresponse()))
+    addition = {"Add": [{"ID": 1, "Path": path, "Version": version}]}
+    expect("the refusals", json.loads(attempt(address, "POST", f"/v1/watch/{next(lines)['stream']}", addition).body), [])
+    return lines
+
+
+def resumption_after_pause():
+    processes, (leader, *followers) = start_cluster()
+    paused = {leader: processes[leader], CLIENT: start(CLIENT)}
+    write(CLIENT, "kv/key", "old")
+    watches = watches_at(leader=leader, client=CLIENT)  # at the client agent, these share their queries with the others
+    places = [(address, f"/v1/kv/key?{mode}") for address in paused for mode in ("", "stale", "consistent")]
+    streams = {place: add_watch(*place) for place in places}
+    versions = {place: next(lines)["version"] for place, lines in streams.items()}
+    for process in paused.values():
+        process.process.send_signal(signal.SIGSTOP)
+    write(followers[0], "kv/key", "in a socket")
+    time.sleep(4)  # a stale result counts as current for 3 s
+    write(followers[0], "kv/key", "new")
+    for address in followers:
+        processes[address].process.send_signal(signal.SIGSTOP)
+    for process in paused.values():
+        process.process.send_signal(signal.SIGCONT)
+    with step("new and resumed watches at agents that were paused start with an error or an age"):
+        added = {(*place, version): add_watch(*place, version) for place in places for version in (versions[place], "")}
+        firsts = {watch: next(lines) for watch, lines in added.items()}
+        expect("those with an outdated result", {
+            watch: line for watch, line in firsts.items() if not line.get("error") and line.get("last_contact", 0) <= 3000}, {})
+    for address in followers:
+        processes[address].process.send_signal(signal.SIGCONT)
+    expect_shown(watches, "new", "with a quorum again")
+    with step("so do the new and resumed ones"):
+        for lines in added.values():
+            next(line for line in lines if value_in(line.get("value")) == "new")
+
+
 def new_session(address, delay="60s"):
     """Returns its ID, and the registration of the node that it has to itself."""
     node = {"ID": (name := str(uuid.uuid4())), "Node": name, "Address": "127.0.0.99"}
@@ -385,8 +425,8 @@ def main():
     parser.add_argument("--keep", action="store_true", help="keep logs and data")
     parser.add_argument("scenarios", nargs="*")
     parser.parse_args(namespace=options)
-    scenarios = [restore_during_pause, restore, full_disk, revoked_token, lost_quorum, hung_server, concurrent_acquire,
-                 delay_and_restart, rebuild, *([lagging_server, frozen_statuses] if options.firewall else [])]
+    scenarios = [restore_during_pause, restore, full_disk, revoked_token, lost_quorum, hung_server, resumption_after_pause,
+                 concurrent_acquire, delay_and_restart, rebuild, *([lagging_server, frozen_statuses] if options.firewall else [])]
     by_name = {each.__name__: each for each in scenarios + ([restore_at_consul] if options.consul else [])}
     return run_scenarios(options.scenarios or by_name, lambda name: by_name[name](), options.keep)
 

@@ -168,6 +168,24 @@ def watches_resume(folder):
     expect("an unknown one gets everything", len(third.line()["value"]), 20)
 
 
+def a_resumed_watch_includes_every_returned_write(folder):
+    agent = start(folder)
+    for key in range(20):
+        agent.put(f"/v1/kv/p/{key}", key)
+    stream = Stream(agent, "/v1/kv/p/?recurse")
+    line = stream.line()
+    for number in range(200):
+        key = f"p/{number % 20}"
+        stream.connection.close()
+        agent.put(f"/v1/kv/{key}", f"changed {number}")
+        stream, rows = Stream(agent), stream.rows
+        stream.rows = rows
+        stream.add(1, "/v1/kv/p/?recurse", line["version"])
+        line = stream.line()
+        expect("the rows of the first line", [row["Key"] for row in line["value"]], [key])
+        expect("the result", stream.rows[1], agent.get("/v1/kv/p/?recurse"))
+
+
 def slow_readers_skip_versions(folder):
     agent = start(folder)
 
@@ -208,6 +226,7 @@ def more_watches_than_streams_of_an_rpc_connection(folder):
 
 
 if __name__ == "__main__":
-    cases = (every_path_matches_its_read, bad_requests_are_refused, permissions_apply, watches_resume, slow_readers_skip_versions,
+    cases = (every_path_matches_its_read, bad_requests_are_refused, permissions_apply, watches_resume,
+             a_resumed_watch_includes_every_returned_write, slow_readers_skip_versions,
              more_watches_than_streams_of_an_rpc_connection)
     run_cases("watch-stream", {case.__name__: case for case in cases})

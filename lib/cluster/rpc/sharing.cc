@@ -56,12 +56,15 @@ bool same_rows(const model::Query& query, const model::Answer& a, const model::A
 }
 
 /// Who sees the answers of a question. Threads: `sink` is guarded by `mutex`, which is held while it is
-/// called.
+/// called; the other members are the loop's.
 struct Watcher {
   explicit Watcher(model::Sink& watcher) : sink(&watcher) {}
 
   std::recursive_mutex mutex;
-  model::Sink* sink;  ///< null: the watch has ended
+  model::Sink* sink;             ///< null: the watch has ended
+  std::uint64_t first_read = 0;  ///< the number of the first read that begins after it was added
+  bool is_new = true;            ///< it has had no answer of such a read
+  bool knows_failure = false;
 };
 using WatcherPtr = std::shared_ptr<Watcher>;
 
@@ -77,7 +80,8 @@ class WatchedQuestion {
   WatchedQuestion(const WatchedQuestion&) = delete;
   WatchedQuestion& operator=(const WatchedQuestion&) = delete;
 
-  /// Shows `watcher` what there is, and what comes. Not inside of Backend::watch().
+  /// The first current result of `watcher` comes from a read that begins after this call: an earlier one may
+  /// predate a pause, a partition or the caller's own write. Not inside of Backend::watch().
   void add(const WatcherPtr& watcher);
   /// Returns whether nobody watches any more.
   bool remove(const WatcherPtr& watcher);
@@ -87,6 +91,7 @@ class WatchedQuestion {
   void ask_in(Duration delay);
   void restart();
   void on_answer(Result<model::Answer> answer);
+  void show_failure(const WatcherPtr& watcher);
   template <class Tell>
   void tell(Tell tell);
 
@@ -97,6 +102,9 @@ class WatchedQuestion {
   std::stop_source stop_;
   std::vector<WatcherPtr> watchers_;
   std::optional<model::Answer> latest_;
+  std::uint64_t reads_ = 0;         ///< how many have begun
+  std::uint64_t awaited_read_ = 0;  ///< the newest watcher's first read
+  bool is_first_read_ = false;      ///< the read that runs or is due is a watcher's first
   std::uint64_t epoch_ = 1;
   std::uint64_t failures_ = 0;  ///< in a row
   Status failure_;              ///< of the last query
@@ -130,10 +138,18 @@ WatchedQuestion::~WatchedQuestion() { stop_.request_stop(); }
 
 void WatchedQuestion::add(const WatcherPtr& watcher) {
   watchers_.push_back(watcher);
+  awaited_read_ = watcher->first_read = reads_ + 1;
+  if (!failure_.ok()) return show_failure(watcher);
+  // A first read is not cancelled, or a steady flow of new watchers would get no result.
+  if (!std::exchange(is_first_read_, true)) restart();
+}
+
+/// Shows a new watcher the last known result and the error.
+void WatchedQuestion::show_failure(const WatcherPtr& watcher) {
+  watcher->knows_failure = true;
   if (latest_) model::update_age(latest_->meta, env_.clock().wall() - answered_at_);
   const std::lock_guard lock(watcher->mutex);
   if (watcher->sink != nullptr && latest_) watcher->sink->on_answer(*latest_);
-  if (failure_.ok()) return;
   const auto report = [this, watcher] {
     const std::lock_guard again(watcher->mutex);
     if (watcher->sink != nullptr && !failure_.ok()) watcher->sink->on_error(failure_);
@@ -153,7 +169,9 @@ void WatchedQuestion::ask_in(Duration delay) {
 }
 
 void WatchedQuestion::ask() {
+  is_first_read_ = ++reads_ == awaited_read_;
   model::Read read = read_;
+  if (is_first_read_) read.min_index = 0;
   if (latest_) read.wait = model::wait_after(latest_->meta, read.wait);
   ask_(query_, read, lifetime_.guard([this, stop = read_.call.stop](Result<model::Answer> answer) {
     if (!stop.stop_requested()) on_answer(std::move(answer));
@@ -161,6 +179,7 @@ void WatchedQuestion::ask() {
 }
 
 void WatchedQuestion::on_answer(Result<model::Answer> answer) {
+  const bool was_first_read = std::exchange(is_first_read_, false);
   if (answer.ok() && latest_) {
     if (Status status = model::check_current(*answer, latest_->meta.index); !status.ok()) {
       latest_->meta.last_contact = answer->meta.last_contact;
@@ -176,8 +195,10 @@ void WatchedQuestion::on_answer(Result<model::Answer> answer) {
     const bool is_news = failures_ == 0 || denied != was_denied;
     read_.min_index = 0;  // the end of an outage is news, whatever has changed
     ask_in(base::kRetryBackoff.jittered(failures_++, env_.random()));
-    if (is_news) tell([&](model::Sink& sink) { sink.on_error(answer.status()); });
-    return;
+    return tell([&](const WatcherPtr& watcher) {
+      if (watcher->is_new && !watcher->knows_failure) return show_failure(watcher);
+      if (is_news) watcher->sink->on_error(answer.status());
+    });
   }
   answered_at_ = model::confirmed_at(answer->meta, env_.clock().wall());
   const bool recovered = std::exchange(failures_, 0) > 0;
@@ -196,11 +217,17 @@ void WatchedQuestion::on_answer(Result<model::Answer> answer) {
     answer->meta.epoch = epoch_;
     if (latest_) latest_->shared->supersede();
     latest_ = *std::move(answer);
+  } else if (was_first_read) {
+    latest_->meta.last_contact = answer->meta.last_contact;
+    latest_->meta.known_leader = answer->meta.known_leader;
   } else {
     delay = std::max(delay, kNothingNew);
   }
-  ask_in(delay);
-  if (is_new) tell([shown = *latest_](model::Sink& sink) { sink.on_answer(shown); });
+  ask_in(awaited_read_ > reads_ ? Duration::zero() : delay);
+  tell([shown = *latest_, read = reads_, is_new](const WatcherPtr& watcher) {
+    if (watcher->first_read > read) return;
+    if (std::exchange(watcher->is_new, false) || is_new) watcher->sink->on_answer(shown);
+  });
 }
 
 template <class Tell>
@@ -210,7 +237,7 @@ void WatchedQuestion::tell(Tell tell) {
   for (const WatcherPtr& watcher : watchers) {
     if (life.expired()) return;
     const std::lock_guard lock(watcher->mutex);
-    if (watcher->sink != nullptr) tell(*watcher->sink);
+    if (watcher->sink != nullptr) tell(watcher);
   }
 }
 

@@ -50,17 +50,24 @@ QuerySource::QuerySource(Context& context, std::string path, WatchedRead watched
       path_(std::move(path)),
       token_(watched.read.call.token),
       view_(*watched.view) {
-  const bool is_one_record = std::holds_alternative<model::GetKey>(watched.query) ||
-                             std::holds_alternative<model::GetSession>(watched.query);
-  if (!is_one_record) watched.read.pace = kListPace;
-  watch_ = audit::recorded_watch(std::move(entry), context.backend, std::move(watched.query),
-                                 std::move(watched.read), *this);
+  start(std::move(watched), std::move(entry));
 }
 
 QuerySource::~QuerySource() { watch_.reset(); }
 
+void QuerySource::start(WatchedRead watched, std::shared_ptr<audit::Entry> entry) {
+  const bool is_one_record = std::holds_alternative<model::GetKey>(watched.query) ||
+                             std::holds_alternative<model::GetSession>(watched.query);
+  if (!is_one_record) watched.read.pace = kListPace;
+  watch_ = audit::recorded_watch(std::move(entry), context_.backend, std::move(watched.query),
+                                 std::move(watched.read), *this);
+}
+
 void QuerySource::on_answer(const model::Answer& answer) {
-  if (!on_loop_or_post([this, answer] { on_answer(answer); }) || trouble().ended) return;
+  const auto again = [this, answer, resumptions = resumptions_] {
+    if (resumptions == resumptions_) on_answer(answer);
+  };
+  if (!on_loop_or_post(again) || trouble().ended) return;
   latest_ = translate_addresses(context_, answer);
   confirmed_at_ = context_.env.clock().monotonic() - answer.meta.last_contact;
   ++version_;
@@ -125,11 +132,14 @@ bool QuerySource::serves(std::string_view path, std::string_view token) const {
   return !trouble().ended && path == path_ && base::equal_secrets(token, token_);
 }
 
-std::uint64_t QuerySource::resume(std::string_view version) {
+std::uint64_t QuerySource::resume(std::string_view version, WatchedRead watched,
+                                  std::shared_ptr<audit::Entry> entry) {
   const std::uint64_t number = number_in(version);
-  if (number > version_) return 0;
-  if (number == version_ && version_ != 0) ++version_;
-  return number;
+  watch_.reset();
+  ++resumptions_;
+  latest_ = {};
+  start(std::move(watched), std::move(entry));
+  return number > version_ ? 0 : number;
 }
 
 void QuerySource::trim() {

@@ -43,8 +43,9 @@ class QuerySource final : public WatchSource, private model::Sink {
 
   /// Whether this is a running watch of `path` with that token.
   bool serves(std::string_view path, std::string_view token) const;
-  /// Returns the number of a version that a client names, or 0, and makes a line due that confirms it.
-  std::uint64_t resume(std::string_view version);
+  /// Returns the number of a version that a client names, or 0. The next line comes from a new read, because
+  /// it ends the client's outage, and the latest result may predate a pause or a partition.
+  std::uint64_t resume(std::string_view version, WatchedRead watched, std::shared_ptr<audit::Entry> entry);
   /// Frees the sent results that were already outdated at the previous call.
   void trim();
 
@@ -54,6 +55,7 @@ class QuerySource final : public WatchSource, private model::Sink {
     std::shared_ptr<const model::SharedAnswer> result;
   };
 
+  void start(WatchedRead watched, std::shared_ptr<audit::Entry> entry);
   void on_answer(const model::Answer& answer) override;
   void on_error(const Status& status) override;
   /// The first members of a line of `latest_`, as of the time of sending. It must not outlive this source.
@@ -68,6 +70,7 @@ class QuerySource final : public WatchSource, private model::Sink {
   std::uint64_t version_ = 0;  // of `latest_`; 0: there is none
   std::vector<Sent> sent_;     // oldest first
   std::uint64_t sent_at_trim_ = 0;
+  std::uint64_t resumptions_ = 0;  // changes only without `watch_`, whose thread reads it
   std::unique_ptr<model::WatchHandle> watch_;
 };
 

@@ -64,7 +64,9 @@ Status WatchStreams::add(Stream& stream, Wanted wanted) {
     const std::shared_ptr<QuerySource> source = earlier->second;
     source->evict_viewers();  // the agent may not have noticed yet that the earlier stream is broken
     sources_.emplace(source->id(), source);
-    stream.set(wanted.number, source, source->resume(wanted.version), /*has_result=*/true);
+    const std::uint64_t version =
+        source->resume(wanted.version, std::move(wanted.read), std::move(wanted.entry));
+    stream.set(wanted.number, source, version, /*has_result=*/true);
     return {};
   }
   const std::size_t places = wanted.places();

@@ -204,7 +204,8 @@ class Feed {
   base::Lifetime lifetime_;
 };
 
-/// The watches and reads of one type of value. Equal watches share a feed. Threads: the loop's.
+/// The watches and reads of one type of value. Equal watches share a feed, unless they are
+/// consistent. Threads: the loop's.
 template <class T>
 class Feeds {
  public:
@@ -215,10 +216,11 @@ class Feeds {
 
   /// `name` identifies the question. The handle must end before this object.
   std::unique_ptr<model::WatchHandle> watch(const std::string& name, const Follow& follow,
-                                            api::ViewCallback<T> callback) {
-    std::weak_ptr<Feed<T>>& entry = watched_[name];
-    std::shared_ptr<Feed<T>> feed = entry.lock();
-    if (!feed) entry = feed = std::make_shared<Feed<T>>(context_, name, follow);
+                                            Consistency consistency, api::ViewCallback<T> callback) {
+    const auto found = watched_.find(name);
+    const bool shares = found != watched_.end() && consistency != Consistency::kConsistent;
+    auto feed = shares ? found->second.lock() : std::make_shared<Feed<T>>(context_, name, follow);
+    if (!shares) watched_.emplace(name, feed);
     const std::uint64_t number = feed->add([callback = std::move(callback)](const Event& event) mutable {
       callback(event.view);
       if (!event.bad_record.ok()) callback(event.bad_record);
@@ -250,7 +252,10 @@ class Feeds {
         : feeds_(feeds), name_(std::move(name)), feed_(std::move(feed)), number_(number) {}
     ~Handle() override {
       feed_->remove(number_);
-      if (feed_.use_count() == 1) feeds_.watched_.erase(name_);
+      if (feed_.use_count() > 1) return;
+      const auto [first, last] = feeds_.watched_.equal_range(name_);
+      feeds_.watched_.erase(
+          std::find_if(first, last, [this](const auto& entry) { return entry.second.lock() == feed_; }));
     }
     Handle(const Handle&) = delete;
     Handle& operator=(const Handle&) = delete;
@@ -263,7 +268,7 @@ class Feeds {
   };
 
   const FeedContext& context_;
-  std::map<std::string, std::weak_ptr<Feed<T>>> watched_;
+  std::multimap<std::string, std::weak_ptr<Feed<T>>> watched_;
   std::map<std::uint64_t, std::unique_ptr<Feed<T>>> reads_;
   std::uint64_t last_read_ = 0;
   base::Lifetime lifetime_;

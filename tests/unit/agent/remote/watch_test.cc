@@ -61,6 +61,28 @@ TEST_CASE("equal watches share one blocking query, and each sees the answer at o
   CHECK(it.backend->facts().waiting == 0);
 }
 
+TEST_CASE("a consistent watch does not start from the view of an equal one") {
+  RemoteWorld it(1, GENERATE(true, false));
+  it.put("k", "v");
+  model::Read read;
+  read.consistency = Consistency::kConsistent;
+  Seen first, second;
+  auto open = it.backend->watch(model::GetKey{"k"}, read, first);
+  REQUIRE(it.run_until([&] { return !first.answers.empty(); }, 1s));
+  it.simulation.pause(it.machine, 500ms);
+  auto added = it.backend->watch(model::GetKey{"k"}, read, second);
+  it.simulation.run_for(400ms);
+  CHECK(second.answers.empty());
+  REQUIRE(it.run_until([&] { return !second.answers.empty(); }, 1s));
+
+  const bool first_ends = GENERATE(true, false);
+  (first_ends ? open : added).reset();
+  it.put("k", "w");
+  it.simulation.run_for(100ms);
+  CHECK((first_ends ? second : first).answers.size() == 2);
+  CHECK(it.backend->facts().questions == 1);
+}
+
 TEST_CASE("more watches than connections take turns, and all see what changes") {
   RemoteWorld it(1, /*stream=*/false);
   Options options = it.options();

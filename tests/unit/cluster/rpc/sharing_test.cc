@@ -1,6 +1,9 @@
 #include "lib/cluster/rpc/sharing.h"
 
 #include <deque>
+#include <memory>
+#include <string>
+#include <vector>
 
 #include <catch2/catch.hpp>
 
@@ -76,6 +79,86 @@ TEST_CASE("A wait shares no call from before a pause of the process", "[rpc]") {
   world.run_for(21s);
   wait();
   CHECK(calls.size() == 2);
+}
+
+/// Equal watches, whose reads the test answers.
+struct EqualWatches {
+  struct Log final : model::Sink {
+    void on_answer(const model::Answer& answer) override {
+      text += std::to_string(answer.meta.index) + (answer.meta.live ? " " : "? ");
+    }
+    void on_error(const Status&) override { text += "error "; }
+    std::string text;
+  };
+  struct Asked {
+    model::Read read;
+    Async<model::Answer>::Callback done;
+  };
+
+  const std::string& add() {
+    Log& log = logs.emplace_back();
+    handles.push_back(watches.watch(model::GetKey{"k"}, {}, log));
+    world.run_for(1ms);
+    return log.text;
+  }
+  void end(std::size_t read, Result<model::Answer> result) {
+    reads.at(read).done(std::move(result));
+    world.run_for(1ms);
+  }
+  void answer(std::size_t read, Index index) {
+    end(read, model::Answer{{.index = index}, std::make_shared<model::SharedAnswer>(model::KvEntries{})});
+  }
+
+  env::Simulation world{1};
+  std::deque<Asked> reads;
+  SharedWatches watches{world.add_env("one"), [this](const model::Query&, model::Read read, auto done) {
+                          reads.push_back({std::move(read), std::move(done)});
+                        }};
+  std::deque<Log> logs;
+  std::vector<std::unique_ptr<model::WatchHandle>> handles;
+};
+
+TEST_CASE_METHOD(EqualWatches, "A watch starts with a read that begins after it", "[rpc][sharing]") {
+  const std::string& first = add();
+  answer(0, 5);
+  const std::string& second = add();
+  CHECK(second.empty());
+  REQUIRE(reads.size() == 3);
+  CHECK(reads[1].read.call.stop.stop_requested());
+  CHECK(reads[2].read.min_index == 0);
+
+  const std::string &third = add(), &fourth = add();
+  CHECK(reads.size() == 3);
+  answer(1, 6);
+  answer(2, 7);
+  CHECK(second == "7 ");
+  CHECK(third.empty());
+  CHECK(reads.at(3).read.min_index == 0);
+  answer(3, 7);
+  CHECK(reads.at(4).read.min_index == 7);
+  answer(4, 8);
+  CHECK(first == "5 7 8 ");
+  for (const std::string& later : {second, third, fourth}) CHECK(later == "7 8 ");
+}
+
+TEST_CASE_METHOD(EqualWatches, "A watch that starts in an outage gets the last result as not live",
+                 "[rpc][sharing]") {
+  const std::string& first = add();
+  answer(0, 5);
+  const std::string& second = add();
+  end(2, Status(Code::kUnavailable, "down"));
+  world.run_for(10s);
+  REQUIRE(reads.size() == 4);
+  const std::string& third = add();
+  CHECK(first == "5 error ");
+  CHECK(second == "5? error ");
+  CHECK(third == "5? error ");
+
+  answer(3, 6);
+  answer(4, 7);
+  CHECK(first == "5 error 6 7 ");
+  CHECK(second == "5? error 6 7 ");
+  CHECK(third == "5? error 7 ");
 }
 
 }  // namespace
