@@ -102,6 +102,16 @@ def watches_at(**places):
     return [Watch(f"the {role}", address, mode) for role, address in places.items() for mode in ("", "stale", "consistent")]
 
 
+def add_watch(address, path, version=""):
+    """Adds a watch to a new stream, and returns the stream's further lines."""
+    connection = connect(address, timeout=WITHIN)
+    connection.request("GET", "/v1/watch")
+    lines = map(json.loads, filter(bytes.strip, connection.getresponse()))
+    addition = {"Add": [{"ID": 1, "Path": path, "Version": version}]}
+    expect("the refusals", json.loads(attempt(address, "POST", f"/v1/watch/{next(lines)['stream']}", addition).body), [])
+    return lines
+
+
 def save_then_spoil(address):
     write(address, "kv/key", "good")
     backup = wait_for("a snapshot", lambda: (reply := attempt(address, "GET", "/v1/snapshot")).status == 200 and reply.body)
@@ -279,9 +289,15 @@ def lost_quorum():
     write(leader, "kv/key", "old")
     start(CLIENT)
     watches = watches_at(leader=leader, client=CLIENT)
+    unshared = "/v1/kv/ke?recurse&stale"
+    streams = {address: add_watch(address, unshared) for address in (leader, CLIENT)}
+    versions = {address: next(lines)["version"] for address, lines in streams.items()}
     for address in followers:
         processes[address].process.send_signal(signal.SIGSTOP)
     expect_shown(watches, ERROR, "without a quorum")
+    for lines in streams.values():
+        next(line for line in lines if line.get("error"))
+    resumed = {address: add_watch(address, unshared, version) for address, version in versions.items()}
     with step("a stale blocking query ends early, and tells its age"):
         reply = attempt(leader, "GET", "/v1/kv/key?stale&index=999999")
         expect("the status", reply.status, 200)
@@ -295,6 +311,10 @@ def lost_quorum():
     for address in followers:
         processes[address].process.send_signal(signal.SIGCONT)
     expect_shown(watches, "old", "with a quorum again")
+    with step("a stale watch that was resumed in the outage got no result until its end"):
+        for address, lines in resumed.items():
+            line = next(line for line in lines if "value" in line)
+            expect(f"the result at {address} is current", line.get("last_contact", 0) <= 3000, seen=line)
 
 
 def hung_server():
@@ -306,16 +326,6 @@ def hung_server():
     expect_shown(watches, ERROR, "while the only server hangs")
     server.process.send_signal(signal.SIGCONT)
     expect_shown(watches, "old", "when it continues")
-
-
-def add_watch(address, path, version=""):
-    """Adds a watch to a new stream, and returns the stream's further lines."""
-    connection = connect(address, timeout=WITHIN)
-    connection.request("GET", "/v1/watch")
-    lines = map(json.loads, filter(bytes.strip, connection.getresponse()))
-    addition = {"Add": [{"ID": 1, "Path": path, "Version": version}]}
-    expect("the refusals", json.loads(attempt(address, "POST", f"/v1/watch/{next(lines)['stream']}", addition).body), [])
-    return lines
 
 
 def resumption_after_pause():

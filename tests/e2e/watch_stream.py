@@ -177,9 +177,10 @@ def a_resumed_watch_includes_every_returned_write(folder):
     for number in range(200):
         key = f"p/{number % 20}"
         stream.connection.close()
-        agent.put(f"/v1/kv/{key}", f"changed {number}")
         stream, rows = Stream(agent), stream.rows
         stream.rows = rows
+        for value in range(3):  # a running watch evaluates the later ones with a delay
+            agent.put(f"/v1/kv/{key}", f"{number}.{value}")
         stream.add(1, "/v1/kv/p/?recurse", line["version"])
         line = stream.line()
         expect("the rows of the first line", [row["Key"] for row in line["value"]], [key])

@@ -68,6 +68,9 @@ void QuerySource::on_answer(const model::Answer& answer) {
     if (resumptions == resumptions_) on_answer(answer);
   };
   if (!on_loop_or_post(again) || trouble().ended) return;
+  // After resume(), the backend's watch does not know what the client has seen.
+  if (const Status outdated = model::check_current(answer, index_); !outdated.ok()) return on_error(outdated);
+  index_ = std::max<Index>(answer.meta.index, 1);
   latest_ = translate_addresses(context_, answer);
   confirmed_at_ = context_.env.clock().monotonic() - answer.meta.last_contact;
   ++version_;

@@ -67,6 +67,7 @@ class QuerySource final : public WatchSource, private model::Sink {
   const View& view_;
   model::Answer latest_;
   Duration confirmed_at_{};    ///< of `latest_`
+  Index index_ = 0;            // of the last result, also across resume()
   std::uint64_t version_ = 0;  // of `latest_`; 0: there is none
   std::vector<Sent> sent_;     // oldest first
   std::uint64_t sent_at_trim_ = 0;
