@@ -27,7 +27,7 @@ import urllib.parse
 import uuid
 
 from harness.agent import DAEMON
-from harness.check import Run, eventually, expect, step, until
+from harness.check import Failure, Run, eventually, expect, step, until
 from harness.cluster import DEFAULT_DENY, ROOT_TOKEN, SERVERS, agent_flags, call, healthy_leader, run_scenarios, wait_for
 from harness.network import attempt, connect
 from harness.process import Process, run
@@ -104,9 +104,19 @@ def watches_at(**places):
 
 def add_watch(address, path, version=""):
     """Adds a watch to a new stream, and returns the stream's further lines."""
+
+    def without_heartbeats(response):
+        heartbeats = 0
+        for text in response:
+            heartbeats = 0 if text.strip() else heartbeats + 1
+            if heartbeats == 4:
+                raise Failure(f"no further line of {path} at {address}")
+            if text.strip():
+                yield json.loads(text)
+
     connection = connect(address, timeout=WITHIN)
     connection.request("GET", "/v1/watch")
-    lines = map(json.loads, filter(bytes.strip, connection.getresponse()))
+    lines = without_heartbeats(connection.getresponse())
     addition = {"Add": [{"ID": 1, "Path": path, "Version": version}]}
     expect("the refusals", json.loads(attempt(address, "POST", f"/v1/watch/{next(lines)['stream']}", addition).body), [])
     return lines
@@ -271,7 +281,8 @@ def lagging_server():
 
 def frozen_statuses():
     settings = 'agentless { enabled = true } performance { rpc_hold_timeout = "1m", event_loops = 3 }'
-    _, (leader, follower, _) = start_cluster(flags=[f"-hcl={settings}"])
+    processes, (leader, follower, _) = start_cluster(flags=[f"-hcl={settings}"])
+    client = start(CLIENT)
     instance = {"Name": "web", "Address": "127.0.0.99", "Check": {"TTL": "1h", "Status": "passing"}}
     until("the registration", lambda: attempt(leader, "PUT", "/v1/agent/service/register", instance).status, 200)
 
@@ -282,6 +293,21 @@ def frozen_statuses():
     with closed_rpc_ports(leader), step("every loop reports the age while no heartbeat can reach the leader"):
         until("the statuses are frozen", are_aged, {True})
     until("the statuses are current again", are_aged, {False}, WITHIN)
+    with closed_rpc_ports(leader), step("frozen statuses do not end the outage of a resumed watch that shares its query"):
+        until("the statuses are frozen", are_aged, {True})
+        path = "/v1/health/service/web?stale"
+        streams = [add_watch(CLIENT, path) for _ in range(2)]
+        versions = [next(line for line in lines if line.get("last_contact", 0) > 3000)["version"] for lines in streams]
+        for process in processes.values():
+            process.kill()
+        next(line for line in streams[0] if line.get("error"))
+        resumed = add_watch(CLIENT, path, versions[0])
+        time.sleep(1)  # the kept result would come at once
+        client.kill()
+        expect("the first line is an error", bool(next(resumed).get("error")))
+        with contextlib.suppress(OSError, http.client.HTTPException):
+            for line in resumed:
+                expect("a later line is an error", bool(line.get("error")), seen=line)
 
 
 def lost_quorum():

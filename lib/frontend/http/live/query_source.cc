@@ -69,6 +69,7 @@ void QuerySource::on_answer(const model::Answer& answer) {
   };
   if (!on_loop_or_post(again) || trouble().ended) return;
   // After resume(), the backend's watch does not know what the client has seen.
+  if (!answer.meta.live && answer.meta.index <= index_ && index_ != 0) return;  // its error follows
   if (const Status outdated = model::check_current(answer, index_); !outdated.ok()) return on_error(outdated);
   index_ = std::max<Index>(answer.meta.index, 1);
   latest_ = translate_addresses(context_, answer);
