@@ -107,13 +107,59 @@ def reads_keys(server, _):
     expect("the last page", values(actor("list", "config", after="configs/a", limit=1)), {})
     expect("a page beyond the prefix", values(actor("list", "config", after="z", limit=1)), {})
     expect("names", actor("keys", "config", "/")["value"], ["config/", "configs/"])
-    for value in map(str, range(20)):  # the pause keeps the write from the equal watches that are open
-        actor.pause()
-        server.set_key("config/a", value)
-        actor.send("watch_key", f"consistent-{value}", "config/a", consistent=1)
-        actor.resume()
-        expect("the first view of a consistent watch", actor.reply()["result"]["value"]["value"], value)
     expect("a page of names", actor("keys", "config", "/", after="config/", limit=1)["value"], ["configs/"])
+    actor.exit()
+
+
+def starts_further_watches_with_a_read(server, _):
+    actor = Actor(server.url)
+
+    def check(command, argument, change, shown, **options):
+        """`change(turn)` changes the subject, and returns what `shown(view)` must then be."""
+        first = f"{command}{options}"
+        actor(command, first, argument, **options)
+        live = 0
+        for turn in range(10):
+            actor.pause()  # keeps the change from the equal watches that are open
+            wanted = change(turn)
+            actor.send(command, f"{first}-{turn}", argument, **options)
+            actor.resume()
+            view = actor.reply()["result"]
+            live += view["live"]  # after a slow read it is the last view, as not live
+            expect(f"the first view of a further {first}", not view["live"] or shown(view) == wanted, seen=(view, wanted))
+            until("the first watch", lambda: shown(actor.view(first)), wanted)
+        expect("most first views are live", live > 5, seen=live)
+        before = actor.ask("latest", first)
+        actor(command, f"{first}-last", argument, **options)
+        eventually("the last watch is live", lambda: actor.view(f"{first}-last")["live"])
+        expect("an open watch after a further one was added", actor.ask("latest", first), before)
+
+    def set_instances(turn):
+        server.set_instances("further", wanted := [f"192.0.2.{turn + 1}:80"])
+        return wanted
+
+    def set_key(turn):
+        server.set_key("further/a", str(turn))
+        return str(turn)
+
+    def lead(turn):
+        if turn > 0:
+            holder("unlock", "further")
+        holder("lock", "further", str(turn))
+        return str(turn)
+
+    def value(view):
+        return (view["value"] or {}).get("value")
+
+    check("watch", "further", set_instances, addresses)
+    if "keys" in server.can:
+        check("watch_key", "further/a", set_key, value)
+        check("watch_key", "further/a", set_key, value, consistent=1)
+    if "locks" in server.can:
+        holder = Actor(server.url)
+        holder("session")
+        check("leader", "further", lead, value)
+        holder.exit()
     actor.exit()
 
 
@@ -326,4 +372,4 @@ def refuses_what_only_consul_has(server, _):
 
 CASES = [finds_and_watches, reads_keys, writes_keys, expires_keys, registers, excludes_other_holders, replaces_a_paused_holder,
          runs_the_election_example, runs_the_leader_loop, follows_configuration_and_shards, refuses_what_only_consul_has,
-         serves_stale_and_saved_views, reports_state_changes]
+         starts_further_watches_with_a_read, serves_stale_and_saved_views, reports_state_changes]

@@ -209,9 +209,13 @@ def only_the_first_try_waits_also_after_observing(folder):
 def terminating_pods_are_the_last_resort(folder):
     api = ScriptedApi(folder)
     actor = Actor(api.url)
-    watch = begin_watch(api, actor, versioned("a", 4, pod("a", "192.0.2.1", ready=False, serving=True, terminating=True),
-                                              pod("c", "192.0.2.3", ready=False, serving=False, terminating=True)))
-    expect("the resolver's picks", set(actor("resolve", "web")), {ONE})
+    terminating = versioned("a", 4, pod("a", "192.0.2.1", ready=False, serving=True, terminating=True),
+                            pod("c", "192.0.2.3", ready=False, serving=False, terminating=True))
+    begin_watch(api, actor, terminating)
+    actor.send("resolve", "web")
+    api.next(watch=None).answer(200, listing(5, terminating))  # for the resolver's watch
+    expect("the resolver's picks", set(actor.reply()["result"]), {ONE})
+    watch = api.next(watch="true")
     watch.answer(200)
     for version, kind, wanted in (6, "ADDED", TWO), (7, "DELETED", ONE):
         watch.event(kind, versioned("b", version, "192.0.2.2"))

@@ -102,24 +102,35 @@ def watches_at(**places):
     return [Watch(f"the {role}", address, mode) for role, address in places.items() for mode in ("", "stale", "consistent")]
 
 
-def add_watch(address, path, version=""):
-    """Adds a watch to a new stream, and returns the stream's further lines."""
+def open_stream(address, target):
+    """Returns the stream's ID and its further lines."""
 
     def without_heartbeats(response):
         heartbeats = 0
         for text in response:
             heartbeats = 0 if text.strip() else heartbeats + 1
             if heartbeats == 4:
-                raise Failure(f"no further line of {path} at {address}")
+                raise Failure(f"no further line of {target} at {address}")
             if text.strip():
                 yield json.loads(text)
 
     connection = connect(address, timeout=WITHIN)
-    connection.request("GET", "/v1/watch")
+    connection.request("GET", target)
     lines = without_heartbeats(connection.getresponse())
+    return next(lines)["stream"], lines
+
+
+def add_watch(address, path, version=""):
+    """Adds a watch to a new stream, and returns the stream's further lines."""
+    stream, lines = open_stream(address, "/v1/watch")
     addition = {"Add": [{"ID": 1, "Path": path, "Version": version}]}
-    expect("the refusals", json.loads(attempt(address, "POST", f"/v1/watch/{next(lines)['stream']}", addition).body), [])
+    expect("the refusals", json.loads(attempt(address, "POST", f"/v1/watch/{stream}", addition).body), [])
     return lines
+
+
+def open_page(address):
+    """The lines for a page of the web interface that shows the key `key`."""
+    return open_stream(address, "/v1/internal/ui/live?watch=1+key+-+key")[1]
 
 
 def save_then_spoil(address):
@@ -355,13 +366,15 @@ def hung_server():
 
 
 def resumption_after_pause():
-    processes, (leader, *followers) = start_cluster()
-    paused = {leader: processes[leader], CLIENT: start(CLIENT)}
+    processes, (leader, *followers) = start_cluster(flags=["-ui"])
+    paused = {leader: processes[leader], CLIENT: start(CLIENT, "-ui")}
     write(CLIENT, "kv/key", "old")
     watches = watches_at(leader=leader, client=CLIENT)  # at the client agent, these share their queries with the others
     places = [(address, f"/v1/kv/key?{mode}") for address in paused for mode in ("", "stale", "consistent")]
     streams = {place: add_watch(*place) for place in places}
     versions = {place: next(lines)["version"] for place, lines in streams.items()}
+    pages = [open_page(address) for address in paused]
+    expect("the open pages have rows", all(next(lines)["rows"] for lines in pages))
     for process in paused.values():
         process.process.send_signal(signal.SIGSTOP)
     write(followers[0], "kv/key", "in a socket")
@@ -373,15 +386,19 @@ def resumption_after_pause():
         process.process.send_signal(signal.SIGCONT)
     with step("new and resumed watches at agents that were paused start with an error or an age"):
         added = {(*place, version): add_watch(*place, version) for place in places for version in (versions[place], "")}
+        new_pages = {address: open_page(address) for address in paused}
         firsts = {watch: next(lines) for watch, lines in added.items()}
         expect("those with an outdated result", {
             watch: line for watch, line in firsts.items() if not line.get("error") and line.get("last_contact", 0) <= 3000}, {})
+        expect("the pages without an error", [address for address, lines in new_pages.items() if not next(lines).get("error")], [])
     for address in followers:
         processes[address].process.send_signal(signal.SIGCONT)
     expect_shown(watches, "new", "with a quorum again")
     with step("so do the new and resumed ones"):
         for lines in added.values():
             next(line for line in lines if value_in(line.get("value")) == "new")
+        for lines in new_pages.values():
+            next(line for line in lines if line.get("error", "") is None)
 
 
 def new_session(address, delay="60s"):

@@ -63,10 +63,27 @@ void Question::start() {
 
 void Question::add(const WatchingPtr& watching) {
   watchers_.push_back(watching);
-  if (latest_) model::update_age(latest_->meta, env().clock().wall() - heard_at_);
+  const bool was_idle = first_reads_.is_idle();
+  watching->first_read = first_reads_.request();
+  if (watchers_.size() == 1) return start();
+  later_.run_after(limits().grace, [this, watching] {
+    const std::lock_guard lock(watching->mutex);
+    if (watching->sink != nullptr && watching->is_new && latest_ && latest_->meta.live)
+      watching->sink->on_answer(last_known());
+  });
+  if (was_idle && trouble_.ok() && phase_ != Phase::kDecoding && phase_ != Phase::kAwaitingLink) return ask();
+
   const std::lock_guard lock(watching->mutex);
-  if (watching->sink != nullptr && latest_) watching->sink->on_answer(*latest_);
+  if (watching->sink != nullptr && latest_ && !latest_->meta.live) watching->sink->on_answer(last_known());
   if (watching->sink != nullptr && !trouble_.ok() && !trouble_deferred_) watching->sink->on_error(trouble_);
+}
+
+model::Answer Question::last_known() const {
+  model::Answer last = *latest_;
+  last.meta.live = false;
+  last.meta.as_of = heard_at_;
+  model::update_age(last.meta, env().clock().wall() - heard_at_);
+  return last;
 }
 
 bool Question::remove(const WatchingPtr& watching) {
@@ -75,6 +92,10 @@ bool Question::remove(const WatchingPtr& watching) {
 }
 
 void Question::ask() {
+  timer_->cancel();
+  ticket_.reset();
+  first_reads_.begin();
+  if (first_reads_.is_running()) wait_index_ = 0;
   model::Read read = read_;
   const std::string& datacenter =
       read.call.datacenter.empty() ? world_.link.options().datacenter : read.call.datacenter;
@@ -119,14 +140,21 @@ void Question::subscribe(std::string target) {
 }
 
 void Question::on_update(Subscription::Update update) {
+  // An agent that has no record of this watch starts it like a new one.
+  if (const Status outdated = model::check_current(model::Answer{update.meta, update.result}, shown_index());
+      !outdated.ok()) {
+    digest_.reset();  // further edits apply to this result
+    return trouble(outdated);
+  }
   const std::optional<std::size_t> digest =
       update.whole ? std::optional(digest_of(*update.json, update.result->value())) : std::nullopt;
   const Step step = accept({update.meta, true}, digest, update.edited, update.first && update.whole);
   save({model::confirmed_at(update.meta, env().clock().wall()), update.meta.index, 200,
         std::move(update.json), update.meta.filtered_by_acls});
   if (latest_ && latest_->shared != update.result) latest_->shared->supersede();
-  if (step.is_due) return show({step.meta, std::move(update.result)});
-  latest_->shared = std::move(update.result);
+  latest_ = {step.meta, std::move(update.result)};
+  if (first_reads_.is_due()) ask();
+  show(step);
 }
 
 void Question::on_failure(const Status& why, bool ended) {
@@ -172,8 +200,7 @@ void Question::on_ending(Ending ending) {
   head.has_index = head.has_index && can_wait(*query_);
   const bool is_answer = response.status == 404 && may_be_missing(*query_);
   if (const Status failure = failure_of(response, false); !failure.ok() && !is_answer) return fail(failure);
-  if (const Status outdated = model::check_current(head.meta, latest_ ? latest_->meta.index : 0);
-      !outdated.ok())
+  if (const Status outdated = model::check_current(head.meta, shown_index()); !outdated.ok())
     return fail(outdated);
   phase_ = Phase::kDecoding;
   KeptAnswer raw{model::confirmed_at(head.meta, env().clock().wall()), head.meta.index, response.status,
@@ -193,13 +220,13 @@ Question::Step Question::accept(const AnswerHead& head, std::optional<std::size_
   causes_.note_success();
   losses_ = 0;
   const bool recovers = !std::exchange(trouble_, {}).ok();
-  const Index before = latest_ ? latest_->meta.index : 0;
+  const Index before = shown_index();
   // With the same index, the rows differ if the caller's permissions have changed.
   const bool differs = !latest_ || (digest ? digest != digest_ : changed);
   const bool known_to_differ = differs && (!latest_ || digest_);
   if (differs) digest_ = digest;
 
-  Step step{head.meta, false, false, false};
+  Step step{head.meta, false, false, false, first_reads_.finish()};
   if (!head.has_index) {
     step.meta.index = !differs && before > 0 ? before : before + 1;
   } else if (step.meta.index < before || (step.meta.index == before && known_to_differ && is_fresh)) {
@@ -225,18 +252,21 @@ void Question::save(KeptAnswer raw) {
 void Question::on_decoded(const AnswerHead& head, KeptAnswer raw,
                           Result<std::shared_ptr<const model::SharedAnswer>> decoded) {
   if (!decoded.ok()) return fail(decoded.status());
-  const auto [meta, fell, moved, is_due] =
-      accept(head, digest_of(*raw.body, (*decoded)->value()), false, wait_ == Duration::zero());
+  const bool was_first_read = first_reads_.is_running();
+  const Step step = accept(head, digest_of(*raw.body, (*decoded)->value()), false, wait_ == Duration::zero());
   save(std::move(raw));
-  if (moved && latest_) latest_->shared->supersede();
+  if (step.moved && latest_) latest_->shared->supersede();
+  latest_ = {step.meta, step.is_due ? *std::move(decoded) : latest_->shared};
   // Asked first: who is shown the answer may take its time.
-  if (head.has_index) {
-    wait_index_ = fell ? 0 : meta.index;
-    go_on(fell, moved);
+  if (first_reads_.is_due()) {
+    ask();
+  } else if (head.has_index) {
+    wait_index_ = step.fell ? 0 : step.meta.index;
+    go_on(step.fell, step.moved || was_first_read);
   } else {
     pause(limits().poll + env().random().below(limits().poll / 8 + Duration(1)));
   }
-  if (is_due) show({meta, *std::move(decoded)});
+  show(step);
 }
 
 /// Asks on: at once after news or a wait, else the later the more often it told nothing new.
@@ -293,20 +323,15 @@ void Question::trouble(const Status& cause) {
   if (unreachable) show_kept();
   // A caller that waits for the first view must get the saved one, not this error.
   trouble_deferred_ = unreachable && loading_kept_ && !latest_;
-  if (latest_ && latest_->meta.live) {
-    model::Answer last = *latest_;
-    last.meta.live = false;
-    last.meta.as_of = heard_at_;
-    show(std::move(last));
-  }
+  if (latest_ && latest_->meta.live) show_last_known(last_known());
   // After the stale view, because a view replaces an error that its watch has not delivered yet.
-  if (news && !trouble_deferred_) tell([&](model::Sink& sink) { sink.on_error(why); });
+  if (news && !trouble_deferred_) tell([&](Watching& watching) { watching.sink->on_error(why); });
 }
 
 void Question::finish_loading() {
   loading_kept_ = false;
   if (std::exchange(trouble_deferred_, false) && !trouble_.ok())
-    tell([why = trouble_](model::Sink& sink) { sink.on_error(why); });
+    tell([why = trouble_](Watching& watching) { watching.sink->on_error(why); });
 }
 
 void Question::show_kept() {
@@ -325,17 +350,24 @@ void Question::show_kept() {
                 .filtered_by_acls = kept.filtered_by_acls};
       heard_at_ = kept.at;
       digest_ = digest_of(*kept.body, (*decoded)->value());
-      show({meta, *std::move(decoded)});
+      show_last_known({meta, *std::move(decoded)});
       finish_loading();
     };
     world_.decoding.decode(query_, status, body, lifetime_.guard(std::move(publish)));
   }));
 }
 
-void Question::show(model::Answer answer) {
-  latest_ = std::move(answer);
-  const model::Answer shown = *latest_;  // who is shown it may bring about the next one
-  tell([&](model::Sink& sink) { sink.on_answer(shown); });
+void Question::show(const Step& step) {
+  if (!latest_ || !latest_->meta.live) return;  // the next query has already failed
+  tell([&step, shown = *latest_](Watching& watching) {
+    if (watching.first_read > step.read) return;
+    if (std::exchange(watching.is_new, false) || step.is_due) watching.sink->on_answer(shown);
+  });
+}
+
+void Question::show_last_known(model::Answer answer) {
+  latest_ = answer;
+  tell([&](Watching& watching) { watching.sink->on_answer(answer); });
 }
 
 template <class Tell>
@@ -343,7 +375,7 @@ void Question::tell(Tell tell) {
   const std::vector<WatchingPtr> told = watchers_;
   for (const WatchingPtr& watching : told) {
     const std::lock_guard lock(watching->mutex);
-    if (watching->sink != nullptr) tell(*watching->sink);
+    if (watching->sink != nullptr) tell(*watching);
   }
 }
 

@@ -18,18 +18,22 @@
 #include "lib/agent/remote/subscription.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/env/env.h"
+#include "lib/foundation/env/loop_tasks.h"
 #include "lib/model/answer.h"
 #include "lib/model/backend.h"
+#include "lib/model/first_reads.h"
 
 namespace discovery::remote {
 
 /// Who sees the answers of a question. Threads: `sink` is guarded by `mutex`, which is held while it is
-/// called.
+/// called; the other members are the loop's.
 struct Watching {
   explicit Watching(model::Sink& watcher) : sink(&watcher) {}
 
   std::recursive_mutex mutex;
   model::Sink* sink;  ///< null: the watch has ended
+  model::FirstReads::Number first_read = 0;
+  bool is_new = true;  ///< it has had no live answer
 };
 using WatchingPtr = std::shared_ptr<Watching>;
 
@@ -58,9 +62,7 @@ class Question final : private Link::Observer, private Subscription::Observer {
   Question(const Question&) = delete;
   Question& operator=(const Question&) = delete;
 
-  /// Begins to ask.
-  void start();
-  /// Shows `watching` what there is, and what comes. Not inside of Backend::watch().
+  /// See model::FirstReads. The first call starts the query. Not inside of Backend::watch().
   void add(const WatchingPtr& watching);
   /// Returns whether nobody watches any more.
   bool remove(const WatchingPtr& watching);
@@ -86,6 +88,7 @@ class Question final : private Link::Observer, private Subscription::Observer {
   void on_lost(const Status& why) override;
   void on_declined() override;
 
+  void start();
   void ask();
   void subscribe(std::string target);
   void pause(Duration delay);
@@ -97,7 +100,8 @@ class Question final : private Link::Observer, private Subscription::Observer {
     Meta meta;
     bool fell;    ///< it begins an epoch
     bool moved;   ///< its index or its rows are new
-    bool is_due;  ///< the sinks must get it
+    bool is_due;  ///< all sinks must get it, not only the new ones
+    model::FirstReads::Number read;
   };
   /// `digest` is empty if only `changed` is known. `is_fresh`: it does not continue the previous read.
   Step accept(const AnswerHead& head, std::optional<std::size_t> digest, bool changed, bool is_fresh);
@@ -107,12 +111,15 @@ class Question final : private Link::Observer, private Subscription::Observer {
   void trouble(const Status& cause);
   void show_kept();
   void finish_loading();
-  void show(model::Answer answer);
+  void show(const Step& step);
+  void show_last_known(model::Answer answer);
+  model::Answer last_known() const;
   template <class Tell>
   void tell(Tell tell);
 
   env::Env& env() const { return world_.link.env(); }
   const Limits& limits() const { return world_.link.options().limits; }
+  Index shown_index() const { return latest_ ? latest_->meta.index : 0; }
   Duration now() const { return env().clock().monotonic(); }
 
   const World world_;
@@ -120,6 +127,7 @@ class Question final : private Link::Observer, private Subscription::Observer {
   const std::shared_ptr<const model::Query> query_;
   const model::Read read_;
   std::vector<WatchingPtr> watchers_;
+  model::FirstReads first_reads_;
   Phase phase_ = Phase::kPausing;
   Index wait_index_ = 0;  // what the present question waits beyond; 0: it does not wait
   Duration asked_at_{};
@@ -143,6 +151,7 @@ class Question final : private Link::Observer, private Subscription::Observer {
   std::uint32_t failures_ = 0;  // answers in a row that were none
   std::uint32_t losses_ = 0;    // questions in a row that got no answer
   std::uint32_t stalls_ = 0;    // answers in a row that came at once and told nothing new
+  env::DelayedTasks later_{env()};
   base::Lifetime lifetime_;
 };
 

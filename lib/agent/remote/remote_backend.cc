@@ -264,24 +264,19 @@ class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
   void add(const std::string& key, const model::Query& query, const model::Read& read,
            const WatchingPtr& watching) {
     const auto found = questions_.find(key);
-    // The view of an open watch was not confirmed by a quorum after this one began.
-    if (found != questions_.end() && read.consistency != Consistency::kConsistent)
-      return found->second->add(watching);
+    if (found != questions_.end()) return found->second->add(watching);
     model::Read plain = read;
     plain.min_index = 0;
     plain.call.stop = {};
     plain.call.timeout = {};
     auto question = std::make_unique<Question>(Question::World{*link_, *decoding_, *stream_, files_.get()},
                                                name_of(query, read), query, std::move(plain));
-    Question& added = *questions_.emplace(key, std::move(question))->second;
-    added.add(watching);
-    added.start();
+    questions_.emplace(key, std::move(question)).first->second->add(watching);
   }
 
   void remove(const std::string& key, const WatchingPtr& watching) {
-    const auto [first, last] = questions_.equal_range(key);
-    const auto ended = std::find_if(first, last, [&](auto& entry) { return entry.second->remove(watching); });
-    if (ended != last) questions_.erase(ended);
+    const auto found = questions_.find(key);
+    if (found != questions_.end() && found->second->remove(watching)) questions_.erase(found);
   }
 
   /// What equal questions of equal callers have in common.
@@ -451,7 +446,7 @@ class RemoteBackend::Impl : public std::enable_shared_from_this<Impl> {
   std::unique_ptr<Link> link_;
   std::unique_ptr<WatchStream> stream_;
   std::unique_ptr<StreamWaits> waits_;
-  std::multimap<std::string, std::unique_ptr<Question>> questions_;
+  std::map<std::string, std::unique_ptr<Question>> questions_;
 };
 
 /// A sink at a question.

@@ -12,6 +12,7 @@
 #include "lib/foundation/base/stopped.h"
 #include "lib/foundation/env/loop_tasks.h"
 #include "lib/model/catalog/prepared_query.h"
+#include "lib/model/first_reads.h"
 #include "lib/model/staleness.h"
 
 namespace discovery::rpc {
@@ -61,9 +62,9 @@ struct Watcher {
   explicit Watcher(model::Sink& watcher) : sink(&watcher) {}
 
   std::recursive_mutex mutex;
-  model::Sink* sink;             ///< null: the watch has ended
-  std::uint64_t first_read = 0;  ///< the number of the first read that begins after it was added
-  bool is_new = true;            ///< it has had no answer of such a read
+  model::Sink* sink;  ///< null: the watch has ended
+  model::FirstReads::Number first_read = 0;
+  bool is_new = true;  ///< it has had no answer of that read or a later one
   bool knows_failure = false;
 };
 using WatcherPtr = std::shared_ptr<Watcher>;
@@ -80,8 +81,7 @@ class WatchedQuestion {
   WatchedQuestion(const WatchedQuestion&) = delete;
   WatchedQuestion& operator=(const WatchedQuestion&) = delete;
 
-  /// The first current result of `watcher` comes from a read that begins after this call: an earlier one may
-  /// predate a pause, a partition or the caller's own write. Not inside of Backend::watch().
+  /// See model::FirstReads. Not inside of Backend::watch().
   void add(const WatcherPtr& watcher);
   /// Returns whether nobody watches any more.
   bool remove(const WatcherPtr& watcher);
@@ -102,9 +102,7 @@ class WatchedQuestion {
   std::stop_source stop_;
   std::vector<WatcherPtr> watchers_;
   std::optional<model::Answer> latest_;
-  std::uint64_t reads_ = 0;         ///< how many have begun
-  std::uint64_t awaited_read_ = 0;  ///< the newest watcher's first read
-  bool is_first_read_ = false;      ///< the read that runs or is due is a watcher's first
+  model::FirstReads first_reads_;
   std::uint64_t epoch_ = 1;
   std::uint64_t failures_ = 0;  ///< in a row
   Status failure_;              ///< of the last query
@@ -138,10 +136,10 @@ WatchedQuestion::~WatchedQuestion() { stop_.request_stop(); }
 
 void WatchedQuestion::add(const WatcherPtr& watcher) {
   watchers_.push_back(watcher);
-  awaited_read_ = watcher->first_read = reads_ + 1;
+  const bool was_idle = first_reads_.is_idle();
+  watcher->first_read = first_reads_.request();
   if (!failure_.ok()) return show_failure(watcher);
-  // A first read is not cancelled, or a steady flow of new watchers would get no result.
-  if (!std::exchange(is_first_read_, true)) restart();
+  if (was_idle) restart();
 }
 
 /// Shows a new watcher the last known result and the error.
@@ -169,9 +167,9 @@ void WatchedQuestion::ask_in(Duration delay) {
 }
 
 void WatchedQuestion::ask() {
-  is_first_read_ = ++reads_ == awaited_read_;
+  first_reads_.begin();
   model::Read read = read_;
-  if (is_first_read_) read.min_index = 0;
+  if (first_reads_.is_running()) read.min_index = 0;
   if (latest_) read.wait = model::wait_after(latest_->meta, read.wait);
   ask_(query_, read, lifetime_.guard([this, stop = read_.call.stop](Result<model::Answer> answer) {
     if (!stop.stop_requested()) on_answer(std::move(answer));
@@ -179,7 +177,8 @@ void WatchedQuestion::ask() {
 }
 
 void WatchedQuestion::on_answer(Result<model::Answer> answer) {
-  const bool was_first_read = std::exchange(is_first_read_, false);
+  const bool was_first_read = first_reads_.is_running();
+  const model::FirstReads::Number read = first_reads_.finish();
   if (answer.ok() && latest_) {
     if (Status status = model::check_current(*answer, latest_->meta.index); !status.ok()) {
       latest_->meta.last_contact = answer->meta.last_contact;
@@ -223,8 +222,8 @@ void WatchedQuestion::on_answer(Result<model::Answer> answer) {
   } else {
     delay = std::max(delay, kNothingNew);
   }
-  ask_in(awaited_read_ > reads_ ? Duration::zero() : delay);
-  tell([shown = *latest_, read = reads_, is_new](const WatcherPtr& watcher) {
+  ask_in(first_reads_.is_due() ? Duration::zero() : delay);
+  tell([shown = *latest_, read, is_new](const WatcherPtr& watcher) {
     if (watcher->first_read > read) return;
     if (std::exchange(watcher->is_new, false) || is_new) watcher->sink->on_answer(shown);
   });

@@ -1,10 +1,12 @@
 #include "lib/frontend/http/live/board.h"
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
 #include "lib/audit/entry.h"
 #include "lib/frontend/http/context.h"
+#include "lib/model/staleness.h"
 
 namespace discovery::http::live {
 namespace {
@@ -20,6 +22,7 @@ struct Board::Job {
   Fill fill;  ///< null: only the whole is wanted
   bool replaced;
   bool whole_wanted;
+  model::FirstReads::Number read;
   std::string changes{};
   std::string whole{};
 
@@ -34,6 +37,30 @@ struct Board::Job {
   }
 };
 
+/// One watch at the backend. Its results count only until another replaces it.
+class Board::Reader final : private model::Sink {
+ public:
+  explicit Reader(Board& board)
+      : board_(board), watch_(board.context_.backend.watch(board.query_, board.read_, *this)) {}
+
+ private:
+  void on_answer(const model::Answer& answer) override {
+    on_loop([this, answer] { board_.on_answer(answer); });
+  }
+  void on_error(const Status& status) override {
+    on_loop([this, status] { board_.on_error(status); });
+  }
+  template <class Task>
+  void on_loop(Task task) {
+    env::Env& env = board_.context_.env;
+    env.on_loop() ? task() : env.post(lifetime_.guard(std::move(task)));
+  }
+
+  Board& board_;
+  base::Lifetime lifetime_;
+  const std::unique_ptr<model::WatchHandle> watch_;
+};
+
 Board::Board(Context& context, const Topic& topic, std::string argument, Call call)
     : WatchSource(context.env),
       context_(context),
@@ -42,14 +69,11 @@ Board::Board(Context& context, const Topic& topic, std::string argument, Call ca
              context.options.intentions_default_allow()},
       call_(std::move(call)) {
   if (topic_.ask != nullptr) {
-    model::Query query;
-    model::Read read;
-    read.call = call_;
-    read.consistency = Consistency::kStale;  // also while there is no leader
-    read.pace = topic_.pace;
-    topic_.ask(scope_, query, read);
-    activity_ = model::secret_read_of(query).value_or(model::Activity{.target = scope_.argument});
-    watch_ = context_.backend.watch(std::move(query), std::move(read), *this);
+    read_.call = call_;
+    read_.consistency = Consistency::kStale;  // also while there is no leader
+    read_.pace = topic_.pace;
+    topic_.ask(scope_, query_, read_);
+    activity_ = model::secret_read_of(query_).value_or(model::Activity{.target = scope_.argument});
   } else if (context_.around.events != nullptr) {
     subscription_ =
         context_.around.events->subscribe({}, [this](const model::UserEventPtr&) { list_events(); });
@@ -62,6 +86,21 @@ Board::Board(Context& context, const Topic& topic, std::string argument, Call ca
 }
 
 Board::~Board() { lifetime().end(); }
+
+model::FirstReads::Number Board::request_read() {
+  if (topic_.ask == nullptr) return 0;  // the events are the agent's own
+  const model::FirstReads::Number number = first_reads_.request();
+  read_if_due();
+  return number;
+}
+
+/// During an error, viewers get the last rows with it, and the read follows its end.
+void Board::read_if_due() {
+  if (!first_reads_.is_due() || trouble().number != 0) return;
+  first_reads_.begin();
+  // The old watch ends second, so that a client agent keeps its query and that query's epoch.
+  reader_ = std::make_unique<Reader>(*this);
+}
 
 void Board::record(const audit::Entry& request) {
   constexpr std::size_t kMaxUnrecorded = 16;  // further ones have the result "unknown"
@@ -76,10 +115,17 @@ void Board::set_verdict(const Status& status) {
 }
 
 void Board::on_answer(const model::Answer& answer) {
-  if (!on_loop_or_post([this, answer] { on_answer(answer); })) return;
+  // A new watch does not know what the board has shown.
+  if (!answer.meta.live && answer.meta.index <= index_ && index_ != 0) return;  // its error follows
+  if (const Status outdated = model::check_current(answer, index_); !outdated.ok()) return on_error(outdated);
   set_verdict({});
-  clear_trouble();
-  replaced_ = replaced_ || answer.meta.epoch != state_epoch_;
+  const bool is_current = answer.meta.live && !model::is_outdated(answer.meta);
+  is_current ? clear_trouble() : set_trouble(model::outdated_state().message());
+  answered_read_ = first_reads_.finish();
+  if (first_reads_.is_due()) context_.env.post(lifetime().guard([this] { read_if_due(); }));
+  const Index index = std::max<Index>(answer.meta.index, 1);
+  replaced_ = replaced_ || answer.meta.epoch != state_epoch_ || index < index_;
+  index_ = index;
   state_epoch_ = answer.meta.epoch;
   take(
       [shared = answer.shared, fill = topic_.fill, scope = scope_,
@@ -98,13 +144,15 @@ void Board::on_error(const Status& status) {
   if (trouble().number != 0 && trouble().text == status.message()) return;
   if (acl::is_denial(status)) set_verdict(status);
   set_trouble(status.message());
-  if (status.code() == Code::kInvalidArgument) watch_.reset();  // it will not get better
+  if (status.code() == Code::kInvalidArgument)  // it will not get better
+    context_.env.post(lifetime().guard([this] { reader_.reset(); }));
   if (acl::is_denial(status) && (version_ != 0 || working_)) withdraw_rows();
 }
 
 /// Open pages get an empty table, and no earlier version is served any more.
 void Board::withdraw_rows() {
   replaced_ = true;
+  index_ = 0;
   take([](Table&) {}, 0);
 }
 
@@ -139,7 +187,8 @@ void Board::work() {
   auto job = std::make_shared<Job>(Job{.table = table_,
                                        .fill = std::exchange(fill_, nullptr),
                                        .replaced = std::exchange(replaced_, false),
-                                       .whole_wanted = std::exchange(whole_wanted_, false) || version_ == 0});
+                                       .whole_wanted = std::exchange(whole_wanted_, false) || version_ == 0,
+                                       .read = answered_read_});
   working_ = true;
   if (few) {
     job->run();
@@ -157,6 +206,7 @@ void Board::work() {
 
 void Board::made(Job& job) {
   working_ = false;
+  shown_read_ = job.read;
   const bool first = version_ == 0 || job.replaced;
   if (first || !job.changes.empty()) {
     ++version_;

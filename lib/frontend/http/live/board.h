@@ -36,7 +36,7 @@ namespace live {
 /// through off the loop.
 ///
 /// Threads: the loop's. Blocks: never. Owns: its watch. The context outlives it.
-class Board final : public WatchSource, private model::Sink {
+class Board final : public WatchSource {
  public:
   /// A version is shown from the one before, as long as these are kept: so many, and so many bytes.
   static constexpr std::size_t kMaxChanges = 128;
@@ -49,6 +49,8 @@ class Board final : public WatchSource, private model::Sink {
 
   std::optional<Piece> next(std::uint64_t version) override;
   std::uint64_t latest() const override { return version_; }
+  model::FirstReads::Number request_read() override;
+  model::FirstReads::Number latest_read() const override { return shown_read_; }
   /// The version that a client names by its text; 0 if it is none that can be gone on from.
   std::uint64_t find(std::string_view version) const;
   /// Records in the audit log that a request has begun to view it, if it lists secrets or is refused.
@@ -56,10 +58,12 @@ class Board final : public WatchSource, private model::Sink {
 
  private:
   struct Job;
+  class Reader;
   using Fill = std::function<void(Table&)>;
 
-  void on_answer(const model::Answer& answer) override;
-  void on_error(const Status& status) override;
+  void read_if_due();
+  void on_answer(const model::Answer& answer);
+  void on_error(const Status& status);
   void set_verdict(const Status& status);
   void withdraw_rows();
   void list_events();
@@ -72,6 +76,11 @@ class Board final : public WatchSource, private model::Sink {
   const Topic& topic_;
   const Scope scope_;
   const Call call_;
+  model::Query query_;
+  model::Read read_;
+  model::FirstReads first_reads_;
+  model::FirstReads::Number answered_read_ = 0;  // of the latest answer
+  model::FirstReads::Number shown_read_ = 0;     // of version_
   model::Activity activity_;
   std::optional<Status> verdict_;                          // of the latest answer or refusal
   std::vector<std::shared_ptr<audit::Entry>> unrecorded_;  // until there is a verdict
@@ -80,6 +89,7 @@ class Board final : public WatchSource, private model::Sink {
   Fill fill_;                                                 // the latest answer, until it is looked through
   std::size_t rows_ = 0;                                      // of it
   std::uint64_t state_epoch_ = 0;
+  Index index_ = 0;        // of the latest answer
   bool replaced_ = false;  // the state is another one: what the table has says nothing
   bool whole_wanted_ = false;
   bool working_ = false;
@@ -91,7 +101,7 @@ class Board final : public WatchSource, private model::Sink {
   std::shared_ptr<const std::string> whole_;  // of version_; null: nobody has asked for it
 
   std::unique_ptr<model::EventBus::Subscription> subscription_;
-  std::unique_ptr<model::WatchHandle> watch_;
+  std::unique_ptr<Reader> reader_;
   std::unique_ptr<model::PermissionWatch> permissions_;  // of the events, which have no watch
 };
 

@@ -10,6 +10,7 @@
 
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/env/env.h"
+#include "lib/model/first_reads.h"
 
 namespace discovery::http::live {
 
@@ -55,6 +56,12 @@ class WatchSource {
   virtual std::optional<Piece> next(std::uint64_t version) = 0;
   /// The newest version; 0 if there is none.
   virtual std::uint64_t latest() const = 0;
+  /// \name For a source with several viewers; see model::FirstReads
+  /// @{
+  virtual model::FirstReads::Number request_read() { return 0; }
+  /// The read that the newest version reflects.
+  virtual model::FirstReads::Number latest_read() const { return 0; }
+  /// @}
   const Trouble& trouble() const noexcept { return trouble_; }
 
   void add(Viewer& viewer) { viewers_.push_back(&viewer); }

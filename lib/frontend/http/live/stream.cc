@@ -43,7 +43,11 @@ std::string trouble_line(std::uint32_t number, const WatchSource::Trouble& troub
 
 struct Stream::Watch final : WatchSource::Viewer {
   Watch(Stream& owner, std::uint32_t id, std::shared_ptr<WatchSource> shown, std::uint64_t version)
-      : stream(owner), number(id), source(std::move(shown)), seen(version) {
+      : stream(owner),
+        number(id),
+        source(std::move(shown)),
+        first_read(source->request_read()),
+        seen(version) {
     source->add(*this);
   }
   ~Watch() {
@@ -69,6 +73,7 @@ struct Stream::Watch final : WatchSource::Viewer {
   Stream& stream;
   const std::uint32_t number;
   const std::shared_ptr<WatchSource> source;
+  const model::FirstReads::Number first_read;
   std::uint64_t seen;         ///< the version that was sent last
   std::uint64_t trouble = 0;  ///< the number of the error that was sent last
   bool had_result = false;    ///< see set()
@@ -191,6 +196,7 @@ void Stream::gather() {
 /// Appends one line to `text`, except for a large piece, which goes to `unsent_`.
 void Stream::gather(Watch& watch, std::string& text) {
   const WatchSource::Trouble& trouble = watch.source->trouble();
+  if (trouble.number == 0 && watch.source->latest_read() < watch.first_read) return;
   if (std::exchange(watch.trouble, trouble.number) != trouble.number) {
     // For the client, an outage lasts until its next version is ready.
     if (trouble.number != 0) text += trouble_line(watch.number, trouble);

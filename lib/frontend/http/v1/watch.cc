@@ -178,6 +178,19 @@ Status check_watch_changes(const WatchChanges& changes, const live::Stream& stre
   return {};
 }
 
+/// Makes the removals, except for watches whose version an addition names. Returns those.
+std::vector<std::uint32_t> remove_unless_resumed(const WatchChanges& changes, live::Stream& stream) {
+  std::set<std::string_view> named;
+  for (const WatchAddition& addition : changes.add) named.insert(live::WatchSource::id_in(addition.version));
+  std::vector<std::uint32_t> resumed;
+  for (const std::uint64_t id : changes.remove) {
+    const auto number = static_cast<std::uint32_t>(id);
+    const live::WatchSource* const source = number == id ? stream.source_of(number) : nullptr;
+    if (source != nullptr) named.contains(source->id()) ? resumed.push_back(number) : stream.erase(number);
+  }
+  return resumed;
+}
+
 /// POST /v1/watch/:stream: removes and adds watches, and lists the additions that were refused.
 void watch_change(Request& request, Reply reply) {
   if (refuse_large_body(request, reply, request.context.options.max_body_size)) return;
@@ -190,9 +203,7 @@ void watch_change(Request& request, Reply reply) {
   if (status.ok()) status = check_watch_changes(changes, *stream);
   if (!status.ok()) return std::move(reply).refuse(status);
 
-  for (const std::uint64_t id : changes.remove) {
-    if (id <= UINT32_MAX) stream->erase(static_cast<std::uint32_t>(id));
-  }
+  const std::vector<std::uint32_t> resumed = remove_unless_resumed(changes, *stream);
   std::vector<WatchRefusal> refusals;
   for (WatchAddition& addition : changes.add) {
     WatchStreams::Wanted wanted{static_cast<std::uint32_t>(addition.id), std::move(addition.path),
@@ -203,6 +214,7 @@ void watch_change(Request& request, Reply reply) {
       refusals.push_back({addition.id, 429, added.message()});
     }
   }
+  for (const std::uint32_t number : resumed) stream->erase(number);
   stream->send();
   std::string json;
   codec::append_json(json, refusals, reply.style());

@@ -102,7 +102,7 @@ struct DnsContext {
 };
 
 /// Looks a service up again whenever its records expire.
-class DnsFollower final : public Follower {
+class DnsFollower final : public SnapshotFollower {
  public:
   struct Target {
     std::string service;
@@ -118,7 +118,13 @@ class DnsFollower final : public Follower {
         emit_(std::move(emit)),
         table_(host, {}, [this](const Result<Snapshot<Instances>>& snapshot) { number(snapshot); }),
         timer_(env_.make_timer()) {
-    timer_->start({}, [this] { refresh(); });
+    look_up_after({});
+  }
+
+  void refresh() override {
+    table_.flush();
+    queries_.reset();
+    look_up_after({});
   }
 
  private:
@@ -141,7 +147,7 @@ class DnsFollower final : public Follower {
     bool awaits_addresses = false;
   };
 
-  void refresh() {
+  void look_up() {
     context_.servers.configure();
     queries_.emplace(context_.servers, [this](bool overdue) { evaluate(overdue); });
     evaluate(false);
@@ -261,12 +267,12 @@ class DnsFollower final : public Follower {
     table_.begin_listing();
     for (const dns::Srv& srv : found.services) add(srv, found.has_srv, srv.priority == best_priority);
     retry_.note_success();
-    if (!found.awaits_addresses) refresh_after(std::chrono::seconds(std::max(found.ttl, kMinRefreshSeconds)));
+    if (!found.awaits_addresses) look_up_after(std::chrono::seconds(std::max(found.ttl, kMinRefreshSeconds)));
     table_.commit(0);
   }
 
-  void refresh_after(Duration delay) {
-    timer_->start(delay, [this] { refresh(); });
+  void look_up_after(Duration delay) {
+    timer_->start(delay, [this] { look_up(); });
   }
 
   void add(const dns::Srv& srv, bool has_srv, bool preferred) {
@@ -303,7 +309,7 @@ class DnsFollower final : public Follower {
   }
 
   void fail(const Status& cause) {
-    refresh_after(retry_.next_delay(env_.random()));
+    look_up_after(retry_.next_delay(env_.random()));
     const bool too_large = cause.code() == Code::kResourceExhausted;
     table_.fail({too_large ? cause.code() : Code::kUnavailable, cause.message()});
   }
@@ -349,7 +355,8 @@ class DnsDriver final : public Driver {
         });
   }
 
-  Result<FollowerPtr> follow_service(const ServiceQuery& query, Reading, Emit<Instances> emit) override {
+  Result<SnapshotFollowerPtr> follow_service(const ServiceQuery& query, Reading,
+                                             Emit<Instances> emit) override {
     if (query.service.empty()) return unsupported("listing services");
     if (!query.tags.empty()) return unsupported("Lookup::tags");
     // "name:port" stands for address records with that port.
@@ -365,7 +372,8 @@ class DnsDriver final : public Driver {
       if (standard && given->host.find('.') == std::string::npos) target.srv_names.push_back(*standard);
       target.srv_names.push_back(*host);
     }
-    return FollowerPtr(std::make_unique<DnsFollower>(host_, context_, std::move(target), std::move(emit)));
+    return SnapshotFollowerPtr(
+        std::make_unique<DnsFollower>(host_, context_, std::move(target), std::move(emit)));
   }
 
  private:

@@ -47,11 +47,7 @@ class KeyTable {
     flush();
     emit_(cause);
   }
-
- private:
-  /// A snapshot copies the table, so the pause after it grows with the table.
-  static constexpr Duration kPausePerKey = std::chrono::microseconds(2);
-
+  /// Emits a commit that still waits.
   void flush() {
     if (!std::exchange(due_, false)) return;
     timer_->cancel();
@@ -63,6 +59,10 @@ class KeyTable {
     emit_(Snapshot<model::KvEntries>{index_, latest_, latest_->empty() ? bad_record_ : Status()});
     next_emit_ = env_.clock().monotonic() + kPausePerKey * std::ssize(entries_);
   }
+
+ private:
+  /// A snapshot copies the table, so the pause after it grows with the table.
+  static constexpr Duration kPausePerKey = std::chrono::microseconds(2);
 
   static bool same(const model::KvEntryRef& a, const model::KvEntryRef& b) {
     return a.get() == b.get() ||

@@ -99,7 +99,8 @@ Status DriverBackend::check(const std::string& filter, const Call& call) const {
 
 template <class T>
 DriverBackend::Question<T> DriverBackend::refused(const Status& cause) {
-  return {"refused\n" + cause.message(), [cause](const Emit<T>&) -> Result<FollowerPtr> { return cause; }};
+  return {"refused\n" + cause.message(),
+          [cause](const Emit<T>&) -> Result<SnapshotFollowerPtr> { return cause; }};
 }
 
 DriverBackend::Question<Instances> DriverBackend::instance_question(const std::string& service,
@@ -144,7 +145,7 @@ std::unique_ptr<model::WatchHandle> DriverBackend::watch_instances(const std::st
                                                                    const Lookup& lookup,
                                                                    api::ViewCallback<Instances> callback) {
   const Question<Instances> question = instance_question(service, lookup, false);
-  return instances_.watch(question.name, question.follow, lookup.read.consistency, std::move(callback));
+  return instances_.watch(question.name, question.follow, std::move(callback));
 }
 
 std::unique_ptr<model::WatchHandle> DriverBackend::watch_leader(
@@ -156,7 +157,7 @@ std::unique_ptr<model::WatchHandle> DriverBackend::watch_leader(
                             return driver_.follow_leader(key, std::move(emit));
                           }};
   if (!status.ok()) question = refused<Seen>(status);
-  return leaders_.watch(question.name, question.follow, read.consistency, std::move(callback));
+  return leaders_.watch(question.name, question.follow, std::move(callback));
 }
 
 std::unique_ptr<model::WatchHandle> DriverBackend::watch(model::Query query, model::Read read,
@@ -164,7 +165,7 @@ std::unique_ptr<model::WatchHandle> DriverBackend::watch(model::Query query, mod
   // No registry can watch a session. Its renewals and its claims notice its end.
   if (std::holds_alternative<model::GetSession>(query)) return std::make_unique<model::WatchHandle>();
   const Question<model::KvEntries> question = key_question(query, read, false);
-  return keys_.watch(question.name, question.follow, read.consistency,
+  return keys_.watch(question.name, question.follow,
                      [query = std::move(query), &sink](const Result<View<model::KvEntries>>& view) {
                        view.ok() ? sink.on_answer(to_key_answer(query, *view)) : sink.on_error(view.status());
                      });

@@ -47,6 +47,13 @@ class LeaseLocks::Observation final : private RecordObserver<Message> {
     if (!std::exchange(is_reading_, true)) informer_.list();
   }
 
+  /// Reports nothing until it has read the Lease again.
+  void refresh() {
+    expiry_->cancel();
+    is_reading_ = false;
+    verify();
+  }
+
   bool is_current() const noexcept { return is_current_; }
   /// Nothing if the Lease does not exist.
   const std::optional<LeaseRecord>& record() const noexcept { return record_; }
@@ -100,7 +107,7 @@ class LeaseLocks::Observation final : private RecordObserver<Message> {
   Informer informer_;
 };
 
-class LeaseLocks::LeaderFollower final : public Follower {
+class LeaseLocks::LeaderFollower final : public SnapshotFollower {
  public:
   LeaderFollower(LeaseLocks& locks, const std::string& key, Emit<std::optional<Leader>> emit)
       : state_(std::move(emit)), lease_(locks, lease_name(key), [this](const Status& status) {
@@ -108,6 +115,8 @@ class LeaseLocks::LeaderFollower final : public Follower {
           state_.commit(lease_.index(),
                         lease_.record() && lease_.is_protected() ? lease_.record()->leader() : std::nullopt);
         }) {}
+
+  void refresh() override { lease_.refresh(); }
 
  private:
   LeaderState state_;
@@ -371,7 +380,7 @@ Result<std::unique_ptr<api::Claim>> LeaseLocks::claim(api::ClaimSpec spec, api::
       std::make_unique<LeaseClaim>(*this, session->second.options, std::move(spec), observer));
 }
 
-FollowerPtr LeaseLocks::follow_leader(const std::string& key, Emit<std::optional<Leader>> emit) {
+SnapshotFollowerPtr LeaseLocks::follow_leader(const std::string& key, Emit<std::optional<Leader>> emit) {
   return std::make_unique<LeaderFollower>(*this, key, std::move(emit));
 }
 

@@ -1,5 +1,6 @@
 // Answers that an agent of ours would not give.
 
+#include <algorithm>
 #include <array>
 #include <deque>
 #include <functional>
@@ -65,6 +66,13 @@ struct OddWorld {
   }
   Result<model::Outcome> set(model::Verb verb = model::Verb::kSet) {
     return wait_for(backend->apply(model::KvOperation{verb, "k", "v", 0, 0}, {}));
+  }
+  /// Continues the response that began with `begun`.
+  void continue_response(const std::string& begun, const std::string& bytes) {
+    const auto session = std::ranges::find_if(
+        sessions, [&](const Session& each) { return std::ranges::count(each.out, begun) > 0; });
+    REQUIRE(session != sessions.end());
+    send(*session, {bytes});
   }
   std::size_t connections() const { return sessions.size(); }
   /// How often a path was asked for.
@@ -616,6 +624,28 @@ TEST_CASE("watches return to the stream after a proxy has reported an outage") {
   CHECK_FALSE(seen.errors.empty());
   down = false;
   CHECK(it.world.run_until([&] { return it.count("POST /v1/watch/s") == 1; }, 30s));
+}
+
+TEST_CASE("an outdated line does not replace a newer result") {
+  const std::string opened = "HTTP/1.1 200 OK\r\n\r\n{\"stream\":\"s\"}\n";
+  OddWorld it(/*use_stream=*/true);
+  it.answer = [&](const std::string& head) {
+    return Script{head.find("/v1/watch/") != std::string::npos ? http(200, "[]") : opened};
+  };
+  Seen seen;
+  const auto watch = it.backend->watch(model::GetKey{"k"}, {}, seen);
+  it.world.run_for(100ms);
+  const auto send_line = [&](const std::string& members) {
+    it.continue_response(opened, R"({"watch":1,"version":"v",)" + members + "}\n");
+    it.world.run_for(100ms);
+  };
+  send_line(R"("index":7,"whole":true,"value":[{"Key":"k"}])");
+  send_line(R"("index":5,"last_contact":9000,"whole":true,"value":[])");
+  REQUIRE(seen.answers.size() == 2);
+  CHECK((seen.meta().index == 7 && seen.rows() == 1 && !seen.meta().live));
+  CHECK(seen.errors.size() == 1);
+  send_line(R"("index":8,"edits":[],"value":[])");
+  CHECK((seen.meta().index == 8 && seen.rows() == 0 && seen.meta().live));
 }
 
 TEST_CASE("a watch with an unknown token does not keep others off the stream") {

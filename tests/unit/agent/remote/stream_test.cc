@@ -73,6 +73,20 @@ TEST_CASE("after the first result, and after a lost connection, only changes tra
   CHECK(bytes_of_change(1200, reconnects) < bytes_of_change(10, reconnects) + 32);
 }
 
+TEST_CASE("a further equal watch resumes the open one, so the result does not travel again") {
+  RemoteWorld it;
+  for (int i = 0; i < 100; ++i) write_at_agent(it, an_instance("n" + std::to_string(i), "web"));
+  Seen first, second;
+  const auto open = it.backend->watch(health_of("web"), {}, first);
+  REQUIRE(it.run_until([&] { return !first.answers.empty(); }, 1s));
+  const std::uint64_t before = it.backend->facts().stream_bytes;
+  const auto added = it.backend->watch(health_of("web"), {}, second);
+  REQUIRE(it.run_until([&] { return !second.answers.empty(); }, 100ms));
+  CHECK(second.rows() == 100);
+  CHECK(it.backend->facts().stream_bytes - before < 200);
+  CHECK(it.backend->facts().streamed == 1);
+}
+
 TEST_CASE("through random writes and faults, edits always lead to what a read returns") {
   const auto seed = GENERATE(range(1U, 7U));
   RemoteWorld it(seed);

@@ -4,6 +4,7 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/foundation/env/random.h"
 #include "tests/unit/agent/remote/world.h"
 
 namespace discovery::remote {
@@ -37,7 +38,7 @@ TEST_CASE("a watch shows the whole answer, and another one after each change") {
   CHECK(seen.errors.empty());
 }
 
-TEST_CASE("equal watches share one blocking query, and each sees the answer at once") {
+TEST_CASE("equal watches share one blocking query, and each sees the answer once") {
   RemoteWorld it(1, GENERATE(true, false));
   it.put("k", "v");
   std::vector<std::unique_ptr<Seen>> seen;
@@ -61,26 +62,60 @@ TEST_CASE("equal watches share one blocking query, and each sees the answer at o
   CHECK(it.backend->facts().waiting == 0);
 }
 
-TEST_CASE("a consistent watch does not start from the view of an equal one") {
+TEST_CASE("a further watch is live only after a read of its own") {
   RemoteWorld it(1, GENERATE(true, false));
   it.put("k", "v");
   model::Read read;
-  read.consistency = Consistency::kConsistent;
+  read.consistency = GENERATE(Consistency::kDefault, Consistency::kStale, Consistency::kConsistent);
   Seen first, second;
   auto open = it.backend->watch(model::GetKey{"k"}, read, first);
   REQUIRE(it.run_until([&] { return !first.answers.empty(); }, 1s));
-  it.simulation.pause(it.machine, 500ms);
+  it.simulation.pause(it.machine, 1500ms);
   auto added = it.backend->watch(model::GetKey{"k"}, read, second);
-  it.simulation.run_for(400ms);
+  it.simulation.run_for(900ms);
   CHECK(second.answers.empty());
-  REQUIRE(it.run_until([&] { return !second.answers.empty(); }, 1s));
+  it.simulation.run_for(500ms);
+  REQUIRE(second.answers.size() == 1);
+  CHECK_FALSE(second.meta().live);
+  it.simulation.run_for(200ms);
+  REQUIRE(second.answers.size() == 2);
+  CHECK(second.meta().live);
+  CHECK(first.answers.size() == 1);
+  CHECK(second.answers.back().shared == first.answers.back().shared);
+  CHECK(it.backend->facts().questions == 1);
 
   const bool first_ends = GENERATE(true, false);
   (first_ends ? open : added).reset();
   it.put("k", "w");
-  it.simulation.run_for(100ms);
-  CHECK((first_ends ? second : first).answers.size() == 2);
-  CHECK(it.backend->facts().questions == 1);
+  it.simulation.run_for(10ms);
+  CHECK((first_ends ? second : first).answers.size() == (first_ends ? 3 : 2));
+}
+
+TEST_CASE("through a steady flow of watches and writes, no live view predates its watch") {
+  const auto seed = GENERATE(range(1U, 5U));
+  RemoteWorld it(seed, GENERATE(true, false));
+  env::SeededRandom random(seed);
+  std::vector<Seen> seen(600);
+  std::vector<Index> written;
+  std::vector<std::unique_ptr<model::WatchHandle>> watches;
+  for (Seen& each : seen) {
+    const auto outcome = it.wait_for(it.agent->parts().backend->apply(
+        model::KvOperation{model::Verb::kSet, "k", std::to_string(written.size()), 0, 0}, {}));
+    written.push_back(outcome->index);
+    watches.push_back(it.backend->watch(model::GetKey{"k"}, {}, each));
+    it.simulation.run_for(random.below(Duration(300us)));
+    if (written.size() == 300) {
+      CHECK_FALSE(seen[100].answers.empty());
+      it.simulation.reset_streams(it.machine, it.client);
+    }
+  }
+  it.simulation.run_for(2s);
+  for (std::size_t i = 0; i < seen.size(); ++i) {
+    for (const model::Answer& answer : seen[i].answers)
+      REQUIRE((!answer.meta.live || answer.meta.index >= written[i]));
+    REQUIRE_FALSE(seen[i].answers.empty());
+    REQUIRE((seen[i].meta().live && seen[i].meta().index == written.back() && seen[i].is_ordered()));
+  }
 }
 
 TEST_CASE("more watches than connections take turns, and all see what changes") {

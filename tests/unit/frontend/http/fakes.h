@@ -123,6 +123,7 @@ class FakeBackend final : public model::Backend {
   std::vector<std::pair<model::Command, Call>> commands;
   std::vector<std::pair<std::string, Call>> renewals;
   std::vector<Async<model::Answer>::Callback> pending;
+  std::optional<std::vector<model::Sink*>> sinks;  ///< of all watches; unset: none is expected
 
   template <class T>
   const T& last_query() const {
@@ -148,8 +149,10 @@ class FakeBackend final : public model::Backend {
     return Async<model::Answer>::pending(
         [this](Async<model::Answer>::Callback callback) { pending.push_back(std::move(callback)); });
   }
-  std::unique_ptr<model::WatchHandle> watch(model::Query, model::Read, model::Sink&) override {
-    unexpected();
+  std::unique_ptr<model::WatchHandle> watch(model::Query, model::Read, model::Sink& sink) override {
+    if (!sinks) unexpected();
+    sinks->push_back(&sink);
+    return std::make_unique<model::WatchHandle>();
   }
 };
 

@@ -1,4 +1,4 @@
-// The order of errors and of versions that a worker renders.
+// The order of errors and versions on a stream.
 
 #include <chrono>
 #include <cstdint>
@@ -11,6 +11,7 @@
 
 #include "lib/foundation/sim/sim_env.h"
 #include "lib/frontend/http/context.h"
+#include "lib/frontend/http/live/board.h"
 #include "lib/frontend/http/live/stream.h"
 #include "lib/frontend/http/reply.h"
 #include "tests/unit/frontend/http/fakes.h"
@@ -131,6 +132,68 @@ TEST_CASE_METHOD(StreamWorld, "an outdated line is followed by an outage, for cl
   source->change();
   CHECK_THAT(received_in(30s), Catch::EndsWith(line(R"("aged":true,"v":1)") + delay_line() + recovery_line() +
                                                line(R"("v":2)")));
+}
+
+/// A board that watch 1 shows at index 7.
+struct BoardWorld : StreamWorld {
+  BoardWorld() {
+    backend.sinks.emplace();
+    board = std::make_shared<Board>(context, *find_topic("key"), "k", Call());
+    add_viewer(1);
+    answer({.index = 7}, "first");
+    received_in(1ms);
+  }
+
+  void add_viewer(std::uint32_t number) {
+    stream->set(number, board, 0);
+    stream->send();
+  }
+  /// To the board's current watch.
+  void answer(Meta meta, const std::string& key) {
+    model::KvEntries entries{model::KvEntry::make(key, "", {.modify_index = meta.index})};
+    backend.sinks->back()->on_answer({meta, std::make_shared<const model::SharedAnswer>(std::move(entries))});
+  }
+
+  std::shared_ptr<Board> board;
+};
+
+TEST_CASE_METHOD(BoardWorld, "each viewer of a board starts with a read that begins after it was added") {
+  add_viewer(2);
+  add_viewer(3);
+  CHECK(received_in(10s).empty());
+  CHECK(backend.sinks->size() == 2);
+  answer({.index = 8}, "second");
+  const std::string lines = received_in(1ms);
+  CHECK_THAT(lines, Catch::Contains(R"({"watch":1,)") && Catch::Contains(R"({"watch":2,)") &&
+                        !Catch::Contains(R"({"watch":3,)"));
+  REQUIRE(backend.sinks->size() == 3);
+  answer({.index = 8}, "second");
+  CHECK_THAT(received_in(1ms), Catch::StartsWith(R"({"watch":3,)") && Catch::Contains("second") &&
+                                   !Catch::Contains(R"({"watch":1,)"));
+}
+
+TEST_CASE_METHOD(BoardWorld, "a viewer that is added in an outage keeps its error until its own read") {
+  backend.sinks->back()->on_error({Code::kUnavailable, "down"});
+  received_in(1ms);
+  add_viewer(2);
+  CHECK_THAT(received_in(1ms),
+             Catch::StartsWith(R"({"watch":2,"error":"down"})") && Catch::Contains("first"));
+  answer({.index = 7}, "first");
+  CHECK(received_in(1s) == recovery_line());
+  answer({.index = 7}, "first");
+  CHECK(received_in(1ms) == "{\"watch\":2,\"error\":null}\n");
+}
+
+TEST_CASE_METHOD(BoardWorld, "a board shows an outdated result with an error, and only if it is newer") {
+  const bool is_newer = GENERATE(false, true);
+  add_viewer(2);
+  answer({.index = is_newer ? 8U : 6U, .last_contact = 1min}, "outdated");
+  const std::string lines = received_in(1ms);
+  CHECK_THAT(lines, Catch::Contains(R"({"watch":1,"error":"No cluster leader)") &&
+                        Catch::Contains(R"({"watch":2,"error":"No cluster leader)"));
+  CHECK((lines.find("outdated") != std::string::npos) == is_newer);
+  answer({.index = 9}, "current");
+  CHECK_THAT(received_in(1ms), Catch::Contains(recovery_line()) && Catch::Contains("current"));
 }
 
 }  // namespace
