@@ -110,7 +110,7 @@ if(PROJECT_IS_TOP_LEVEL)
     # These settings let every checkout share cached objects and precompiled headers. Clang records absolute paths in a
     # precompiled header, based on $PWD; with /proc/self/cwd they are valid in any checkout.
     set(CMAKE_CXX_COMPILER_LAUNCHER env "CCACHE_BASEDIR=${PROJECT_SOURCE_DIR}" CCACHE_NOHASHDIR=1
-                                    CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime)
+                                    CCACHE_SLOPPINESS=pch_defines,time_macros)
     if(CMAKE_CXX_COMPILER_ID MATCHES "Clang")
       list(APPEND CMAKE_CXX_COMPILER_LAUNCHER PWD=/proc/self/cwd CCACHE_NODEPEND=1) # depend mode passes absolute paths
       # CMake's defaults name its generated header in a form that ccache does not make relative. discovery_add_pch()
