@@ -4,9 +4,9 @@
 
 namespace discovery::model {
 
-/// The rule for a watch that several callers share: the first current result of each caller comes from a read
-/// that begins after the caller was added. An earlier result may predate a pause, a partition or the caller's
-/// own write. Errors and results that are marked as not live need not wait.
+/// The rule for one query that several callers watch: the first current result of each caller comes from a
+/// read that begins after the caller was added. An earlier result may predate a pause, a partition or the
+/// caller's own write. Errors and results that are marked as not live need not wait.
 ///
 /// The owner restarts its read for a new caller if is_idle(), and after a result if is_due(). A first read is
 /// thus never cancelled for another, so a steady flow of new callers still gets results. Pure.

@@ -54,15 +54,12 @@ inline Duration wait_after(const Meta& meta, Duration wait) {
   return wait > Duration::zero() ? std::min(wait, kMaxLag) : kMaxLag;
 }
 
-inline Status outdated_state() {
-  return base::failure(Code::kUnavailable, base::Reason::kNoLeader,
-                       "No cluster leader has confirmed the server's state, which may be out of date");
-}
-
 /// The error that a watch reports instead of an outdated result, unless that is its first or a newer one.
 /// `shown` is the index of its last result, or 0.
 inline Status check_current(const Meta& meta, Index shown) {
-  return !is_outdated(meta) || shown == 0 || meta.index > shown ? Status() : outdated_state();
+  if (!is_outdated(meta) || shown == 0 || meta.index > shown) return {};
+  return base::failure(Code::kUnavailable, base::Reason::kNoLeader,
+                       "No cluster leader has confirmed the server's state, which may be out of date");
 }
 
 inline Status check_current(const Answer& answer, Index shown) {

@@ -211,15 +211,31 @@ def terminating_pods_are_the_last_resort(folder):
     actor = Actor(api.url)
     terminating = versioned("a", 4, pod("a", "192.0.2.1", ready=False, serving=True, terminating=True),
                             pod("c", "192.0.2.3", ready=False, serving=False, terminating=True))
-    begin_watch(api, actor, terminating)
+    watch = begin_watch(api, actor, terminating)
     actor.send("resolve", "web")
     api.next(watch=None).answer(200, listing(5, terminating))  # for the resolver's watch
     expect("the resolver's picks", set(actor.reply()["result"]), {ONE})
-    watch = api.next(watch="true")
     watch.answer(200)
     for version, kind, wanted in (6, "ADDED", TWO), (7, "DELETED", ONE):
         watch.event(kind, versioned("b", version, "192.0.2.2"))
         actor.await_addresses("web", [wanted])
+
+
+def a_further_watch_leaves_the_open_one_alone(folder):
+    api = ScriptedApi(folder)
+    actor = Actor(api.url)
+    watch = begin_watch(api, actor)
+    watch.answer(200)
+    first = actor("watch", "further", "web")
+    expect("the first view during a slow listing", (first["live"], addresses(first)), (False, [ONE]))
+    watch.event("MODIFIED", versioned("a", 6, "192.0.2.2"))
+    actor.await_addresses("web", [TWO])
+    api.next(watch=None).answer(200, listing(7, versioned("a", 6, "192.0.2.2")))
+    actor.await_addresses("further", [TWO])
+    watch.event("MODIFIED", versioned("a", 8, "192.0.2.1"))
+    for name in "web", "further":  # both follow the first request
+        actor.await_addresses(name, [ONE])
+    expect("the errors", actor.ask("latest", "web")["errors"], [])
 
 
 def a_probe_ends_no_watch_that_works(folder):
@@ -287,7 +303,8 @@ def a_holder_without_a_watch_notices_a_deletion(folder):
 CASES = [a_starting_server_is_an_outage, a_waiting_claim_outlives_refusals, renews_credentials_of_its_first_context,
          respects_a_deleted_lease_across_calls, a_status_code_proves_nothing_about_a_lease, a_throttled_watch_waits_and_resumes,
          chooses_one_port_for_a_service, terminating_pods_are_the_last_resort, reads_a_repaired_kubeconfig,
-         a_new_port_keeps_the_ready_pods, an_external_name_is_no_empty_service, a_try_trusts_no_clock]
+         a_new_port_keeps_the_ready_pods, an_external_name_is_no_empty_service, a_try_trusts_no_clock,
+         a_further_watch_leaves_the_open_one_alone]
 LONG = [a_probe_ends_no_watch_that_works, tries_each_address_of_the_api_server, uses_renewed_client_certificates,
         a_holder_without_a_watch_notices_a_deletion, the_last_slice_goes_whatever_the_service_is,
         only_the_first_try_waits_also_after_observing]

@@ -1,5 +1,6 @@
 #include "lib/agent/remote/question.h"
 
+#include <algorithm>
 #include <functional>
 #include <mutex>
 #include <string_view>
@@ -66,11 +67,6 @@ void Question::add(const WatchingPtr& watching) {
   const bool was_idle = first_reads_.is_idle();
   watching->first_read = first_reads_.request();
   if (watchers_.size() == 1) return start();
-  later_.run_after(limits().grace, [this, watching] {
-    const std::lock_guard lock(watching->mutex);
-    if (watching->sink != nullptr && watching->is_new && latest_ && latest_->meta.live)
-      watching->sink->on_answer(last_known());
-  });
   if (was_idle && trouble_.ok() && phase_ != Phase::kDecoding && phase_ != Phase::kAwaitingLink) return ask();
 
   const std::lock_guard lock(watching->mutex);
@@ -91,9 +87,23 @@ bool Question::remove(const WatchingPtr& watching) {
   return watchers_.empty();
 }
 
+/// Open watches get no changes until the read ends, so a slow one is an outage.
+void Question::await_first_read() {
+  grace_->start(limits().grace, [this] {
+    if (!latest_ || !latest_->meta.live) return;
+    grace_->start(model::kMaxLag - std::min(limits().grace, model::kMaxLag), [this] {
+      if (trouble_.ok()) trouble({Code::kUnavailable, "the agent has not confirmed the result in time"});
+    });
+    tell([last = last_known()](Watching& watching) {
+      if (watching.is_new) watching.sink->on_answer(last);
+    });
+  });
+}
+
 void Question::ask() {
   timer_->cancel();
   ticket_.reset();
+  if (first_reads_.is_due() && latest_ && latest_->meta.live) await_first_read();
   first_reads_.begin();
   if (first_reads_.is_running()) wait_index_ = 0;
   model::Read read = read_;
@@ -367,7 +377,9 @@ void Question::show(const Step& step) {
 
 void Question::show_last_known(model::Answer answer) {
   latest_ = answer;
-  tell([&](Watching& watching) { watching.sink->on_answer(answer); });
+  tell([&, denied = acl::is_denial(trouble_)](Watching& watching) {
+    if (!denied || !watching.is_new) watching.sink->on_answer(answer);
+  });
 }
 
 template <class Tell>

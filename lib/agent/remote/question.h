@@ -18,7 +18,6 @@
 #include "lib/agent/remote/subscription.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/env/env.h"
-#include "lib/foundation/env/loop_tasks.h"
 #include "lib/model/answer.h"
 #include "lib/model/backend.h"
 #include "lib/model/first_reads.h"
@@ -89,6 +88,7 @@ class Question final : private Link::Observer, private Subscription::Observer {
   void on_declined() override;
 
   void start();
+  void await_first_read();
   void ask();
   void subscribe(std::string target);
   void pause(Duration delay);
@@ -151,7 +151,6 @@ class Question final : private Link::Observer, private Subscription::Observer {
   std::uint32_t failures_ = 0;  // answers in a row that were none
   std::uint32_t losses_ = 0;    // questions in a row that got no answer
   std::uint32_t stalls_ = 0;    // answers in a row that came at once and told nothing new
-  env::DelayedTasks later_{env()};
   base::Lifetime lifetime_;
 };
 

@@ -98,6 +98,12 @@ model::FirstReads::Number Board::request_read() {
 void Board::read_if_due() {
   if (!first_reads_.is_due() || trouble().number != 0) return;
   first_reads_.begin();
+  if (reader_) {  // open pages get no changes until the read ends
+    slow_read_ = context_.env.make_timer();
+    slow_read_->start(model::kMaxLag, [this] {
+      if (trouble().number == 0) set_trouble("The servers have not confirmed this data in time");
+    });
+  }
   // The old watch ends second, so that a client agent keeps its query and that query's epoch.
   reader_ = std::make_unique<Reader>(*this);
 }
@@ -120,7 +126,8 @@ void Board::on_answer(const model::Answer& answer) {
   if (const Status outdated = model::check_current(answer, index_); !outdated.ok()) return on_error(outdated);
   set_verdict({});
   const bool is_current = answer.meta.live && !model::is_outdated(answer.meta);
-  is_current ? clear_trouble() : set_trouble(model::outdated_state().message());
+  is_current ? clear_trouble() : set_trouble("This data may be out of date");
+  slow_read_.reset();
   answered_read_ = first_reads_.finish();
   if (first_reads_.is_due()) context_.env.post(lifetime().guard([this] { read_if_due(); }));
   const Index index = std::max<Index>(answer.meta.index, 1);

@@ -101,6 +101,7 @@ class Board final : public WatchSource {
   std::shared_ptr<const std::string> whole_;  // of version_; null: nobody has asked for it
 
   std::unique_ptr<model::EventBus::Subscription> subscription_;
+  std::unique_ptr<env::Timer> slow_read_;
   std::unique_ptr<Reader> reader_;
   std::unique_ptr<model::PermissionWatch> permissions_;  // of the events, which have no watch
 };

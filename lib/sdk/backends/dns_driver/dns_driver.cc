@@ -102,7 +102,7 @@ struct DnsContext {
 };
 
 /// Looks a service up again whenever its records expire.
-class DnsFollower final : public SnapshotFollower {
+class DnsFollower final : public Follower {
  public:
   struct Target {
     std::string service;
@@ -118,13 +118,7 @@ class DnsFollower final : public SnapshotFollower {
         emit_(std::move(emit)),
         table_(host, {}, [this](const Result<Snapshot<Instances>>& snapshot) { number(snapshot); }),
         timer_(env_.make_timer()) {
-    look_up_after({});
-  }
-
-  void refresh() override {
-    table_.flush();
-    queries_.reset();
-    look_up_after({});
+    timer_->start({}, [this] { refresh(); });
   }
 
  private:
@@ -147,7 +141,7 @@ class DnsFollower final : public SnapshotFollower {
     bool awaits_addresses = false;
   };
 
-  void look_up() {
+  void refresh() {
     context_.servers.configure();
     queries_.emplace(context_.servers, [this](bool overdue) { evaluate(overdue); });
     evaluate(false);
@@ -267,12 +261,12 @@ class DnsFollower final : public SnapshotFollower {
     table_.begin_listing();
     for (const dns::Srv& srv : found.services) add(srv, found.has_srv, srv.priority == best_priority);
     retry_.note_success();
-    if (!found.awaits_addresses) look_up_after(std::chrono::seconds(std::max(found.ttl, kMinRefreshSeconds)));
+    if (!found.awaits_addresses) refresh_after(std::chrono::seconds(std::max(found.ttl, kMinRefreshSeconds)));
     table_.commit(0);
   }
 
-  void look_up_after(Duration delay) {
-    timer_->start(delay, [this] { look_up(); });
+  void refresh_after(Duration delay) {
+    timer_->start(delay, [this] { refresh(); });
   }
 
   void add(const dns::Srv& srv, bool has_srv, bool preferred) {
@@ -309,7 +303,7 @@ class DnsFollower final : public SnapshotFollower {
   }
 
   void fail(const Status& cause) {
-    look_up_after(retry_.next_delay(env_.random()));
+    refresh_after(retry_.next_delay(env_.random()));
     const bool too_large = cause.code() == Code::kResourceExhausted;
     table_.fail({too_large ? cause.code() : Code::kUnavailable, cause.message()});
   }
@@ -355,8 +349,7 @@ class DnsDriver final : public Driver {
         });
   }
 
-  Result<SnapshotFollowerPtr> follow_service(const ServiceQuery& query, Reading,
-                                             Emit<Instances> emit) override {
+  Result<FollowerPtr> follow_service(const ServiceQuery& query, Reading, Emit<Instances> emit) override {
     if (query.service.empty()) return unsupported("listing services");
     if (!query.tags.empty()) return unsupported("Lookup::tags");
     // "name:port" stands for address records with that port.
@@ -372,8 +365,7 @@ class DnsDriver final : public Driver {
       if (standard && given->host.find('.') == std::string::npos) target.srv_names.push_back(*standard);
       target.srv_names.push_back(*host);
     }
-    return SnapshotFollowerPtr(
-        std::make_unique<DnsFollower>(host_, context_, std::move(target), std::move(emit)));
+    return FollowerPtr(std::make_unique<DnsFollower>(host_, context_, std::move(target), std::move(emit)));
   }
 
  private:

@@ -13,8 +13,8 @@ Status Driver::unsupported(std::string_view feature) const {
   return {Code::kFailedPrecondition, "the " + name_ + " backend does not support " + std::string(feature)};
 }
 
-Result<SnapshotFollowerPtr> Driver::follow_keys(const KeyQuery&, Reading,
-                                                Emit<model::KvEntries>) {  // NOLINT(performance-*)
+Result<FollowerPtr> Driver::follow_keys(const KeyQuery&, Reading,
+                                        Emit<model::KvEntries>) {  // NOLINT(performance-*)
   return unsupported("keys");
 }
 
@@ -38,8 +38,8 @@ Result<std::unique_ptr<api::Claim>> Driver::claim(api::ClaimSpec, api::ClaimObse
   return unsupported(kLockFeatures);
 }
 
-Result<SnapshotFollowerPtr> Driver::follow_leader(const std::string&,
-                                                  Emit<std::optional<Leader>>) {  // NOLINT(performance-*)
+Result<FollowerPtr> Driver::follow_leader(const std::string&,
+                                          Emit<std::optional<Leader>>) {  // NOLINT(performance-*)
   return unsupported(kLockFeatures);
 }
 

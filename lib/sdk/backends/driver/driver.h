@@ -58,15 +58,6 @@ class Follower {
 };
 using FollowerPtr = std::unique_ptr<Follower>;
 
-/// A follower that emits snapshots.
-class SnapshotFollower : public Follower {
- public:
-  /// Reads again. Snapshots after this call come from that read or a later one; a pending one may be emitted
-  /// during the call. Not inside of its Emit.
-  virtual void refresh() = 0;
-};
-using SnapshotFollowerPtr = std::unique_ptr<SnapshotFollower>;
-
 struct Reading {
   bool once = false;         ///< ends with the first snapshot or error
   bool allow_stale = false;  ///< Consistency::kStale
@@ -147,13 +138,13 @@ class Driver {
   /// Takes these two from `options`, and reads credential files again. All or nothing.
   virtual Status load_credentials(const AgentOptions& /*options*/) { return {}; }
 
-  virtual Result<SnapshotFollowerPtr> follow_service(const ServiceQuery& query, Reading reading,
-                                                     Emit<Instances> emit) = 0;
+  virtual Result<FollowerPtr> follow_service(const ServiceQuery& query, Reading reading,
+                                             Emit<Instances> emit) = 0;
   /// Null if services cannot be registered.
   virtual Registrar* registrar() { return nullptr; }
 
-  virtual Result<SnapshotFollowerPtr> follow_keys(const KeyQuery& query, Reading reading,
-                                                  Emit<model::KvEntries> emit);
+  virtual Result<FollowerPtr> follow_keys(const KeyQuery& query, Reading reading,
+                                          Emit<model::KvEntries> emit);
   /// Applies the operations atomically. A failed condition is an outcome with TxnResults.
   virtual void commit(std::vector<model::KvOperation> operations, const Call& call,
                       Callback<model::Outcome> done);
@@ -165,7 +156,7 @@ class Driver {
   /// Frees its locks.
   virtual void close_session(const std::string& id, Callback<Unit> done);
   virtual Result<std::unique_ptr<api::Claim>> claim(api::ClaimSpec spec, api::ClaimObserver& observer);
-  virtual Result<SnapshotFollowerPtr> follow_leader(const std::string& key, Emit<std::optional<Leader>> emit);
+  virtual Result<FollowerPtr> follow_leader(const std::string& key, Emit<std::optional<Leader>> emit);
 
  private:
   const std::string name_;

@@ -40,8 +40,6 @@ class InstanceTable {
   /// Emits the state, at most once a millisecond.
   void commit(Index index, const Status& stale = {});
   void fail(const Status& cause);
-  /// Emits a commit that still waits.
-  void flush();
 
  private:
   struct Record {
@@ -56,6 +54,7 @@ class InstanceTable {
   /// Null if the query does not match.
   InstancePtr visible(std::span<const InstancePtr> duplicates) const;
   void prepare_draft();
+  void flush();
 
   const Host& host_;
   const ServiceQuery query_;

@@ -12,6 +12,11 @@
 
 namespace discovery::backends {
 
+inline bool same_entry(const model::KvEntryRef& a, const model::KvEntryRef& b) {
+  return a.get() == b.get() ||
+         (a->modify_index() == b->modify_index() && a->key() == b->key() && a->value() == b->value());
+}
+
 /// Turns changes of keys into snapshots.
 class KeyTable {
  public:
@@ -47,26 +52,21 @@ class KeyTable {
     flush();
     emit_(cause);
   }
-  /// Emits a commit that still waits.
+
+ private:
+  /// A snapshot copies the table, so the pause after it grows with the table.
+  static constexpr Duration kPausePerKey = std::chrono::microseconds(2);
+
   void flush() {
     if (!std::exchange(due_, false)) return;
     timer_->cancel();
     model::KvEntries entries;
     entries.reserve(entries_.size());
     for (const auto& [key, entry] : entries_) entries.push_back(entry);
-    if (!latest_ || !std::equal(entries.begin(), entries.end(), latest_->begin(), latest_->end(), same))
+    if (!latest_ || !std::equal(entries.begin(), entries.end(), latest_->begin(), latest_->end(), same_entry))
       latest_ = std::make_shared<const model::KvEntries>(std::move(entries));
     emit_(Snapshot<model::KvEntries>{index_, latest_, latest_->empty() ? bad_record_ : Status()});
     next_emit_ = env_.clock().monotonic() + kPausePerKey * std::ssize(entries_);
-  }
-
- private:
-  /// A snapshot copies the table, so the pause after it grows with the table.
-  static constexpr Duration kPausePerKey = std::chrono::microseconds(2);
-
-  static bool same(const model::KvEntryRef& a, const model::KvEntryRef& b) {
-    return a.get() == b.get() ||
-           (a->modify_index() == b->modify_index() && a->key() == b->key() && a->value() == b->value());
   }
 
   env::Env& env_;

@@ -99,8 +99,7 @@ Status DriverBackend::check(const std::string& filter, const Call& call) const {
 
 template <class T>
 DriverBackend::Question<T> DriverBackend::refused(const Status& cause) {
-  return {"refused\n" + cause.message(),
-          [cause](const Emit<T>&) -> Result<SnapshotFollowerPtr> { return cause; }};
+  return {"refused\n" + cause.message(), [cause](const Emit<T>&) -> Result<FollowerPtr> { return cause; }};
 }
 
 DriverBackend::Question<Instances> DriverBackend::instance_question(const std::string& service,

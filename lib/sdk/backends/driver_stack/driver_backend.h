@@ -5,7 +5,7 @@
 #include <string>
 
 #include "lib/sdk/backends/driver/driver.h"
-#include "lib/sdk/backends/driver_stack/feed.h"
+#include "lib/sdk/backends/driver_stack/feeds.h"
 
 namespace discovery::backends {
 

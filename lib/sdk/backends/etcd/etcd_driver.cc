@@ -100,7 +100,7 @@ std::string credential_versions(const BackendUrl& url, const AgentOptions& optio
   return versions;
 }
 
-class ServiceFollower final : public SnapshotFollower, private RecordObserver<KeyValue> {
+class ServiceFollower final : public Follower, private RecordObserver<KeyValue> {
  public:
   ServiceFollower(const Host& host, Client& client, const std::string& root, const ServiceQuery& query,
                   Reading reading, Emit<Instances> emit)
@@ -108,11 +108,6 @@ class ServiceFollower final : public SnapshotFollower, private RecordObserver<Ke
         service_(query.service),
         table_(host, query, std::move(emit)),
         range_(client, {service_span(root, query.service, query.passing_only), reading}, *this) {}
-
-  void refresh() override {
-    table_.flush();
-    range_.list();
-  }
 
  private:
   void on_listing() override { table_.begin_listing(); }
@@ -169,10 +164,10 @@ class EtcdDriver final : public Driver {
     return {};
   }
 
-  Result<SnapshotFollowerPtr> follow_service(const ServiceQuery& query, Reading reading,
-                                             Emit<Instances> emit) override {
+  Result<FollowerPtr> follow_service(const ServiceQuery& query, Reading reading,
+                                     Emit<Instances> emit) override {
     if (Status status = check_service_name(query.service); !status.ok()) return status;
-    return SnapshotFollowerPtr(
+    return FollowerPtr(
         std::make_unique<ServiceFollower>(host_, client_, root_, query, reading, std::move(emit)));
   }
   Registrar* registrar() override {
@@ -180,8 +175,8 @@ class EtcdDriver final : public Driver {
     return &*registrations_;
   }
 
-  Result<SnapshotFollowerPtr> follow_keys(const KeyQuery& query, Reading reading,
-                                          Emit<model::KvEntries> emit) override {
+  Result<FollowerPtr> follow_keys(const KeyQuery& query, Reading reading,
+                                  Emit<model::KvEntries> emit) override {
     return etcd::follow_keys(client_, prefix_, query, reading, std::move(emit));
   }
   void commit(std::vector<model::KvOperation> operations, const Call& call,
@@ -204,8 +199,7 @@ class EtcdDriver final : public Driver {
     const std::string lock = prefix_ + spec.key;
     return locks_.claim(lock, std::move(spec), observer);
   }
-  Result<SnapshotFollowerPtr> follow_leader(const std::string& key,
-                                            Emit<std::optional<Leader>> emit) override {
+  Result<FollowerPtr> follow_leader(const std::string& key, Emit<std::optional<Leader>> emit) override {
     return etcd::follow_leader(client_, prefix_ + key, std::move(emit));
   }
 

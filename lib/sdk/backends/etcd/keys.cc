@@ -14,18 +14,13 @@
 namespace discovery::backends::etcd {
 namespace {
 
-class KeyFollower final : public SnapshotFollower, private RecordObserver<KeyValue> {
+class KeyFollower final : public Follower, private RecordObserver<KeyValue> {
  public:
   KeyFollower(Client& client, std::size_t prefix_size, RangeFollower::Options options,
               Emit<model::KvEntries> emit)
       : prefix_size_(prefix_size),
         table_(client.env(), std::move(emit)),
         range_(client, std::move(options), *this) {}
-
-  void refresh() override {
-    table_.flush();
-    range_.list();
-  }
 
  private:
   void on_listing() override { table_.clear(); }
@@ -172,8 +167,8 @@ class Commit final : public std::enable_shared_from_this<Commit> {
 
 }  // namespace
 
-SnapshotFollowerPtr follow_keys(Client& client, const std::string& prefix, const KeyQuery& query,
-                                Reading reading, Emit<model::KvEntries> emit) {
+FollowerPtr follow_keys(Client& client, const std::string& prefix, const KeyQuery& query, Reading reading,
+                        Emit<model::KvEntries> emit) {
   KeySpan span = query.is_prefix ? KeySpan::of_prefix(prefix + query.key) : KeySpan{prefix + query.key};
   if (!query.page.after.empty()) span.key = std::max(span.key, prefix + query.page.after + '\0');
   return std::make_unique<KeyFollower>(

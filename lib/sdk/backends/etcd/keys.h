@@ -10,8 +10,8 @@
 
 namespace discovery::backends::etcd {
 
-SnapshotFollowerPtr follow_keys(Client& client, const std::string& prefix, const KeyQuery& query,
-                                Reading reading, Emit<model::KvEntries> emit);
+FollowerPtr follow_keys(Client& client, const std::string& prefix, const KeyQuery& query, Reading reading,
+                        Emit<model::KvEntries> emit);
 
 void commit(Client& client, CommitPlan plan, const Call& call, Callback<model::Outcome> done);
 

@@ -19,7 +19,6 @@ class Queue final : private RecordObserver<KeyValue> {
         changed_(std::move(changed)),
         range_(client, {KeySpan::of_prefix(queue_)}, *this) {}
 
-  void refresh() { range_.list(); }
   std::optional<Leader> first() const {
     const auto found =
         std::min_element(contenders_.begin(), contenders_.end(),
@@ -48,14 +47,12 @@ class Queue final : private RecordObserver<KeyValue> {
   RangeFollower range_;
 };
 
-class LeaderFollower final : public SnapshotFollower {
+class LeaderFollower final : public Follower {
  public:
   LeaderFollower(Client& client, const std::string& lock, Emit<std::optional<Leader>> emit)
       : state_(std::move(emit)), queue_(client, lock + "/", [this](const Result<Index>& index) {
           index.ok() ? state_.commit(*index, queue_.first()) : state_.fail(index.status());
         }) {}
-
-  void refresh() override { queue_.refresh(); }
 
  private:
   LeaderState state_;
@@ -218,7 +215,7 @@ std::unique_ptr<api::Claim> Locks::claim(const std::string& lock, api::ClaimSpec
   return std::make_unique<QueuedClaim>(*this, lock, std::move(spec), observer);
 }
 
-SnapshotFollowerPtr follow_leader(Client& client, const std::string& lock, Emit<std::optional<Leader>> emit) {
+FollowerPtr follow_leader(Client& client, const std::string& lock, Emit<std::optional<Leader>> emit) {
   return std::make_unique<LeaderFollower>(client, lock, std::move(emit));
 }
 

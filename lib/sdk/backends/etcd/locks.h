@@ -19,7 +19,7 @@ namespace discovery::backends::etcd {
 bool is_contender(std::string_view queue, const KeyValue& entry);
 
 /// Follows the holder of `lock`, which has the URL's prefix.
-SnapshotFollowerPtr follow_leader(Client& client, const std::string& lock, Emit<std::optional<Leader>> emit);
+FollowerPtr follow_leader(Client& client, const std::string& lock, Emit<std::optional<Leader>> emit);
 
 class Locks {
  public:

@@ -27,8 +27,6 @@ RangeFollower::RangeFollower(Client& client, Options options, RecordObserver<Key
 }
 
 void RangeFollower::list() {
-  watch_.reset();
-  ++listings_;
   // A watch must not start from a member that is cut off, or from the cache of a proxy.
   next_page_ = {.span = options_.span,
                 .serializable = options_.reading.allow_stale && options_.reading.once,
@@ -40,9 +38,7 @@ void RangeFollower::list() {
 void RangeFollower::read_page() {
   next_page_.limit = options_.limit == 0 ? page_size_ : std::min(page_size_, options_.limit - listed_);
   client_.range(next_page_, {.what = what_, .work = Work::kRead, .needs_leader = !next_page_.serializable},
-                lifetime_.guard([this, listing = listings_](const Result<RangeResponse>& page) {
-                  if (listing == listings_) on_page(page);
-                }));
+                lifetime_.guard([this](const Result<RangeResponse>& page) { on_page(page); }));
 }
 
 void RangeFollower::on_page(const Result<RangeResponse>& page) {

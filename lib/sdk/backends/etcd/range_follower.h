@@ -22,10 +22,8 @@ class RangeFollower {
   /// The references outlive it.
   RangeFollower(Client& client, Options options, RecordObserver<KeyValue>& observer);
 
-  /// Starts again with a listing. Not inside a call to the observer.
-  void list();
-
  private:
+  void list();
   void read_page();
   void on_page(const Result<RangeResponse>& page);
   void on_listing_failed(const Status& cause);
@@ -38,7 +36,6 @@ class RangeFollower {
   RecordObserver<KeyValue>& observer_;
   RangeRequest next_page_;
   std::size_t page_size_;
-  std::uint64_t listings_ = 0;
   std::size_t listed_ = 0;
   std::size_t bytes_ = 0;  // listed, and then received by the watch
   Resync resync_;

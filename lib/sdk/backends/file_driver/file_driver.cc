@@ -37,9 +37,8 @@ class FileDriver final : public Driver {
   void ping(Callback<Unit> done) override { pings_.emplace_back(request_scan(), std::move(done)); }
   WallTime last_contact() const override { return confirmed_at_; }
 
-  Result<SnapshotFollowerPtr> follow_service(const ServiceQuery& query, Reading,
-                                             Emit<Instances> emit) override {
-    return SnapshotFollowerPtr(std::make_unique<ServiceFollower>(*this, query, std::move(emit)));
+  Result<FollowerPtr> follow_service(const ServiceQuery& query, Reading, Emit<Instances> emit) override {
+    return FollowerPtr(std::make_unique<ServiceFollower>(*this, query, std::move(emit)));
   }
 
  private:
@@ -48,7 +47,7 @@ class FileDriver final : public Driver {
   static constexpr Duration kSettleTime = std::chrono::milliseconds(100);
   static constexpr int kMaxUnsettledScans = 10;
 
-  class ServiceFollower final : public SnapshotFollower {
+  class ServiceFollower final : public Follower {
    public:
     ServiceFollower(FileDriver& driver, const ServiceQuery& query, Emit<Instances> emit)
         : driver_(driver),
@@ -62,12 +61,6 @@ class FileDriver final : public Driver {
     ~ServiceFollower() override { driver_.followers_.erase(this); }
     ServiceFollower(const ServiceFollower&) = delete;
     ServiceFollower& operator=(const ServiceFollower&) = delete;
-
-    void refresh() override {
-      table_.flush();
-      first_scan_ = driver_.request_scan();
-      shown_ = 0;
-    }
 
     void update(const Scan& scan, std::uint64_t number, Index index) {
       if (number < first_scan_ || std::exchange(shown_, index) == index) return;
@@ -131,7 +124,7 @@ class FileDriver final : public Driver {
 
     FileDriver& driver_;
     const std::string service_;
-    std::uint64_t first_scan_;
+    const std::uint64_t first_scan_;
     Index shown_ = 0;
     Mistakes mistakes_;
     bool in_doubt_ = false;  // there has been no instance since the latest mistake appeared

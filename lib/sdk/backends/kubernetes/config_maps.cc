@@ -12,7 +12,7 @@
 namespace discovery::backends::kubernetes {
 namespace {
 
-class ConfigMapFollower final : public SnapshotFollower, private RecordObserver<Message> {
+class ConfigMapFollower final : public Follower, private RecordObserver<Message> {
  public:
   ConfigMapFollower(const Host& host, ApiClient& client, Collection maps, KeyQuery query, Reading reading,
                     Emit<model::KvEntries> emit)
@@ -20,11 +20,6 @@ class ConfigMapFollower final : public SnapshotFollower, private RecordObserver<
         query_(std::move(query)),
         table_(host.env, std::move(emit)),
         informer_(client, std::move(maps), reading, *this) {}
-
-  void refresh() override {
-    table_.flush();
-    informer_.list();
-  }
 
  private:
   void on_listing() override {
@@ -72,9 +67,8 @@ class ConfigMapFollower final : public SnapshotFollower, private RecordObserver<
 
 }  // namespace
 
-Result<SnapshotFollowerPtr> follow_config_maps(const Host& host, ApiClient& client,
-                                               const std::string& name_space, const KeyQuery& query,
-                                               Reading reading, Emit<model::KvEntries> emit) {
+Result<FollowerPtr> follow_config_maps(const Host& host, ApiClient& client, const std::string& name_space,
+                                       const KeyQuery& query, Reading reading, Emit<model::KvEntries> emit) {
   Collection maps{"/api/v1", name_space, "configmaps"};
   const std::vector<std::string_view> parts = base::split(query.key, '/');
   if (parts.size() == 2 && is_object_name(parts[0])) {
@@ -84,7 +78,7 @@ Result<SnapshotFollowerPtr> follow_config_maps(const Host& host, ApiClient& clie
         Code::kFailedPrecondition,
         "the kubernetes backend has only keys of the form CONFIGMAP/ENTRY, not " + base::go_quote(query.key));
   }
-  return SnapshotFollowerPtr(
+  return FollowerPtr(
       std::make_unique<ConfigMapFollower>(host, client, std::move(maps), query, reading, std::move(emit)));
 }
 

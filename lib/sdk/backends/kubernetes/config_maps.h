@@ -7,8 +7,7 @@
 namespace discovery::backends::kubernetes {
 
 /// The entries of ConfigMaps, as the keys CONFIGMAP/ENTRY. kFailedPrecondition if no key can match.
-Result<SnapshotFollowerPtr> follow_config_maps(const Host& host, ApiClient& client,
-                                               const std::string& name_space, const KeyQuery& query,
-                                               Reading reading, Emit<model::KvEntries> emit);
+Result<FollowerPtr> follow_config_maps(const Host& host, ApiClient& client, const std::string& name_space,
+                                       const KeyQuery& query, Reading reading, Emit<model::KvEntries> emit);
 
 }  // namespace discovery::backends::kubernetes

@@ -28,7 +28,7 @@ Collection slices_of(const std::string& name_space, const std::string& service) 
           "labelSelector=" + base::percent_encode(kServiceLabel) + (service.empty() ? "" : "%3D" + service)};
 }
 
-class SliceFollower final : public SnapshotFollower, private RecordObserver<Message> {
+class SliceFollower final : public Follower, private RecordObserver<Message> {
  public:
   SliceFollower(const Host& host, ApiClient& client, const ServiceQuery& query, SliceOptions options,
                 ExternalNameCheck::Target target, Reading reading, Emit<Instances> emit)
@@ -39,12 +39,6 @@ class SliceFollower final : public SnapshotFollower, private RecordObserver<Mess
         is_one_service_(!query.service.empty()),
         table_(host, query, std::move(emit), merge_endpoints),
         informer_(client, slices_of(target_.name_space, target_.service), reading, *this) {}
-
-  void refresh() override {
-    table_.flush();
-    external_.reset();
-    informer_.list();
-  }
 
  private:
   enum class Use : std::uint8_t { kUndecided, kNormal, kLastResort, kLacksPort };
@@ -161,8 +155,8 @@ class KubernetesDriver final : public Driver {
   Status load_credentials(const AgentOptions&) override { return access_.load(); }
 
   /// A service is NAME[.NAMESPACE][:PORT].
-  Result<SnapshotFollowerPtr> follow_service(const ServiceQuery& query, Reading reading,
-                                             Emit<Instances> emit) override {
+  Result<FollowerPtr> follow_service(const ServiceQuery& query, Reading reading,
+                                     Emit<Instances> emit) override {
     if (!query.tags.empty()) return unsupported("Lookup::tags");
     ExternalNameCheck::Target target{
         namespace_, {}, [this](const Status& cause) { warn_of_unreadable_services(cause); }};
@@ -179,12 +173,12 @@ class KubernetesDriver final : public Driver {
       if (names.size() == 2) target.name_space = names.back();
       if (parts.size() == 2) options = {std::string(parts.back()), true, options.family};
     }
-    return SnapshotFollowerPtr(std::make_unique<SliceFollower>(host_, client_, query, std::move(options),
-                                                               std::move(target), reading, std::move(emit)));
+    return FollowerPtr(std::make_unique<SliceFollower>(host_, client_, query, std::move(options),
+                                                       std::move(target), reading, std::move(emit)));
   }
 
-  Result<SnapshotFollowerPtr> follow_keys(const KeyQuery& query, Reading reading,
-                                          Emit<model::KvEntries> emit) override {
+  Result<FollowerPtr> follow_keys(const KeyQuery& query, Reading reading,
+                                  Emit<model::KvEntries> emit) override {
     return follow_config_maps(host_, client_, namespace_, query, reading, std::move(emit));
   }
 
@@ -199,8 +193,7 @@ class KubernetesDriver final : public Driver {
   Result<std::unique_ptr<api::Claim>> claim(api::ClaimSpec spec, api::ClaimObserver& observer) override {
     return locks_.claim(std::move(spec), observer);
   }
-  Result<SnapshotFollowerPtr> follow_leader(const std::string& key,
-                                            Emit<std::optional<Leader>> emit) override {
+  Result<FollowerPtr> follow_leader(const std::string& key, Emit<std::optional<Leader>> emit) override {
     return locks_.follow_leader(key, std::move(emit));
   }
 

@@ -47,13 +47,6 @@ class LeaseLocks::Observation final : private RecordObserver<Message> {
     if (!std::exchange(is_reading_, true)) informer_.list();
   }
 
-  /// Reports nothing until it has read the Lease again.
-  void refresh() {
-    expiry_->cancel();
-    is_reading_ = false;
-    verify();
-  }
-
   bool is_current() const noexcept { return is_current_; }
   /// Nothing if the Lease does not exist.
   const std::optional<LeaseRecord>& record() const noexcept { return record_; }
@@ -107,7 +100,7 @@ class LeaseLocks::Observation final : private RecordObserver<Message> {
   Informer informer_;
 };
 
-class LeaseLocks::LeaderFollower final : public SnapshotFollower {
+class LeaseLocks::LeaderFollower final : public Follower {
  public:
   LeaderFollower(LeaseLocks& locks, const std::string& key, Emit<std::optional<Leader>> emit)
       : state_(std::move(emit)), lease_(locks, lease_name(key), [this](const Status& status) {
@@ -115,8 +108,6 @@ class LeaseLocks::LeaderFollower final : public SnapshotFollower {
           state_.commit(lease_.index(),
                         lease_.record() && lease_.is_protected() ? lease_.record()->leader() : std::nullopt);
         }) {}
-
-  void refresh() override { lease_.refresh(); }
 
  private:
   LeaderState state_;
@@ -380,7 +371,7 @@ Result<std::unique_ptr<api::Claim>> LeaseLocks::claim(api::ClaimSpec spec, api::
       std::make_unique<LeaseClaim>(*this, session->second.options, std::move(spec), observer));
 }
 
-SnapshotFollowerPtr LeaseLocks::follow_leader(const std::string& key, Emit<std::optional<Leader>> emit) {
+FollowerPtr LeaseLocks::follow_leader(const std::string& key, Emit<std::optional<Leader>> emit) {
   return std::make_unique<LeaderFollower>(*this, key, std::move(emit));
 }
 

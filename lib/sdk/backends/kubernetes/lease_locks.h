@@ -21,7 +21,7 @@ class LeaseLocks {
   /// Releases its locks.
   void close_session(const std::string& id, Callback<Unit> done);
   Result<std::unique_ptr<api::Claim>> claim(api::ClaimSpec spec, api::ClaimObserver& observer);
-  SnapshotFollowerPtr follow_leader(const std::string& key, Emit<std::optional<Leader>> emit);
+  FollowerPtr follow_leader(const std::string& key, Emit<std::optional<Leader>> emit);
 
  private:
   class Observation;

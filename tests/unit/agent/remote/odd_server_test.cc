@@ -648,6 +648,23 @@ TEST_CASE("an outdated line does not replace a newer result") {
   CHECK((seen.meta().index == 8 && seen.rows() == 0 && seen.meta().live));
 }
 
+TEST_CASE("the read for a further watch can be slow or denied") {
+  const bool denied = GENERATE(false, true);
+  OddWorld it;
+  it.answer = [](const std::string& head) {
+    return head.find("index=") == std::string::npos ? Script{http(200, kEntry, at_index(7))} : Script{};
+  };
+  Seen open, added;
+  const auto first = it.backend->watch(model::GetKey{"k"}, {}, open);
+  it.world.run_for(1s);
+  it.answer = [&](const std::string&) { return denied ? Script{http(403, "ACL not found")} : Script{}; };
+  const auto second = it.backend->watch(model::GetKey{"k"}, {}, added);
+  it.world.run_for(3100ms);
+  CHECK_FALSE(open.meta().live);
+  CHECK((open.errors.size() == 1 && added.errors.size() == 1));
+  CHECK(added.answers.empty() == denied);
+}
+
 TEST_CASE("a watch with an unknown token does not keep others off the stream") {
   OddWorld it(/*use_stream=*/true);
   it.answer = [](const std::string& head) {

@@ -160,7 +160,7 @@ struct BoardWorld : StreamWorld {
 TEST_CASE_METHOD(BoardWorld, "each viewer of a board starts with a read that begins after it was added") {
   add_viewer(2);
   add_viewer(3);
-  CHECK(received_in(10s).empty());
+  CHECK(received_in(2s).empty());
   CHECK(backend.sinks->size() == 2);
   answer({.index = 8}, "second");
   const std::string lines = received_in(1ms);
@@ -170,6 +170,14 @@ TEST_CASE_METHOD(BoardWorld, "each viewer of a board starts with a read that beg
   answer({.index = 8}, "second");
   CHECK_THAT(received_in(1ms), Catch::StartsWith(R"({"watch":3,)") && Catch::Contains("second") &&
                                    !Catch::Contains(R"({"watch":1,)"));
+}
+
+TEST_CASE_METHOD(BoardWorld, "a slow read for a new viewer is an outage for all viewers") {
+  add_viewer(2);
+  CHECK_THAT(received_in(3100ms), Catch::Contains(R"({"watch":1,"error":")") &&
+                                      Catch::Contains(R"({"watch":2,"error":")") && Catch::Contains("first"));
+  answer({.index = 7}, "first");
+  CHECK(received_in(1min) == recovery_line() + "{\"watch\":2,\"error\":null}\n");
 }
 
 TEST_CASE_METHOD(BoardWorld, "a viewer that is added in an outage keeps its error until its own read") {
@@ -189,8 +197,7 @@ TEST_CASE_METHOD(BoardWorld, "a board shows an outdated result with an error, an
   add_viewer(2);
   answer({.index = is_newer ? 8U : 6U, .last_contact = 1min}, "outdated");
   const std::string lines = received_in(1ms);
-  CHECK_THAT(lines, Catch::Contains(R"({"watch":1,"error":"No cluster leader)") &&
-                        Catch::Contains(R"({"watch":2,"error":"No cluster leader)"));
+  CHECK_THAT(lines, Catch::Contains(R"({"watch":1,"error":")") && Catch::Contains(R"({"watch":2,"error":")"));
   CHECK((lines.find("outdated") != std::string::npos) == is_newer);
   answer({.index = 9}, "current");
   CHECK_THAT(received_in(1ms), Catch::Contains(recovery_line()) && Catch::Contains("current"));
