@@ -390,7 +390,7 @@ def resumption_after_pause():
         firsts = {watch: next(lines) for watch, lines in added.items()}
         expect("those with an outdated result", {
             watch: line for watch, line in firsts.items() if not line.get("error") and line.get("last_contact", 0) <= 3000}, {})
-        expect("the pages without an error", [address for address, lines in new_pages.items() if not next(lines).get("error")], [])
+        expect("the pages without an error", [at for at, lines in new_pages.items() if not next(lines).get("error")], [])
     for address in followers:
         processes[address].process.send_signal(signal.SIGCONT)
     expect_shown(watches, "new", "with a quorum again")
