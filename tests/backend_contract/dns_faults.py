@@ -41,6 +41,24 @@ def a_failure_is_no_absence(_):
     expect("the known addresses", addresses(actor.view("web")), [ONE, TWO, THREE])
 
 
+def equal_watches_use_the_latest_read(_):
+    dns = ScriptedDns()
+    dns.zone = host("a.test", "192.0.2.1", 3600)
+    actor = Actor(f"dns://{dns.address}/test")
+    actor("watch", "first", "a:80")
+    dns.zone = host("a.test", "192.0.2.1", 1)
+    actor("watch", "second", "a:80")
+    dns.zone = host("a.test", "192.0.2.2", 1)
+    actor("watch", "brief", "a:80")
+    actor.ask("unwatch", "brief")
+    for name in "first", "second":
+        actor.await_addresses(name, [TWO])
+    dns.zone = {("a.test", A): SERVFAIL, ("a.test", AAAA): SERVFAIL}
+    actor.await_stale("first")
+    for view in actor("find", "a:80"), actor("watch", "third", "a:80"):
+        expect("the last view", (view["live"], addresses(view)), (False, [TWO]))
+
+
 def addresses_serve_if_srv_fails(_):
     dns, actor = three_targets()
     actor.found("web")
@@ -112,5 +130,5 @@ def rotation_hides_no_record(folder):
 
 
 CASES = [a_lost_query_hides_no_record, a_failure_is_no_absence, addresses_serve_if_srv_fails, follows_unresolved_aliases,
-         asks_in_parallel, uses_a_link_local_server, calls_the_best_priority_that_works]
+         asks_in_parallel, uses_a_link_local_server, calls_the_best_priority_that_works, equal_watches_use_the_latest_read]
 LONG = [obeys_the_timeouts_of_resolv_conf, many_lost_queries_hide_no_record, rotation_hides_no_record]

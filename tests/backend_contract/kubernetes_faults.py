@@ -232,10 +232,29 @@ def a_further_watch_leaves_the_open_one_alone(folder):
     actor.await_addresses("web", [TWO])
     api.next(watch=None).answer(200, listing(7, versioned("a", 6, "192.0.2.2")))
     actor.await_addresses("further", [TWO])
-    watch.event("MODIFIED", versioned("a", 8, "192.0.2.1"))
-    for name in "web", "further":  # both follow the first request
-        actor.await_addresses(name, [ONE])
+    api.next(watch="true").answer(200)
     expect("the errors", actor.ask("latest", "web")["errors"], [])
+
+
+def equal_watches_follow_the_request_that_is_ahead(folder):
+    api = ScriptedApi(folder)
+    actor = Actor(api.url)
+    older = begin_watch(api, actor)
+    older.answer(200)
+    for version, host, older_catches_up in (7, "192.0.2.1", False), (10, "192.0.2.3", True):
+        actor.send("watch", "further", "web")
+        api.next(watch=None).answer(200, listing(version, versioned("a", version, host)))
+        first = actor.reply()["result"]
+        expect("the first view", (first["live"], first["index"], addresses(first)), (True, version, [f"{host}:80"]))
+        newer = api.next(watch="true")
+        newer.answer(200)
+        if older_catches_up:
+            older.event("MODIFIED", versioned("a", version - 1, host))
+            actor.await_addresses("web", [f"{host}:80"])
+        newer.event("MODIFIED", versioned("a", version + 1, "192.0.2.2"))
+        for name in "web", "further":
+            actor.await_addresses(name, [TWO])
+        older = newer
 
 
 def a_probe_ends_no_watch_that_works(folder):
@@ -304,7 +323,7 @@ CASES = [a_starting_server_is_an_outage, a_waiting_claim_outlives_refusals, rene
          respects_a_deleted_lease_across_calls, a_status_code_proves_nothing_about_a_lease, a_throttled_watch_waits_and_resumes,
          chooses_one_port_for_a_service, terminating_pods_are_the_last_resort, reads_a_repaired_kubeconfig,
          a_new_port_keeps_the_ready_pods, an_external_name_is_no_empty_service, a_try_trusts_no_clock,
-         a_further_watch_leaves_the_open_one_alone]
+         a_further_watch_leaves_the_open_one_alone, equal_watches_follow_the_request_that_is_ahead]
 LONG = [a_probe_ends_no_watch_that_works, tries_each_address_of_the_api_server, uses_renewed_client_certificates,
         a_holder_without_a_watch_notices_a_deletion, the_last_slice_goes_whatever_the_service_is,
         only_the_first_try_waits_also_after_observing]

@@ -102,6 +102,7 @@ void Question::await_first_read() {
 
 void Question::ask() {
   timer_->cancel();
+  if (ticket_ && wait_index_ > 0) parked_ = {std::move(ticket_), request_, wait_index_, asked_at_, wait_};
   ticket_.reset();
   if (first_reads_.is_due() && latest_ && latest_->meta.live) await_first_read();
   first_reads_.begin();
@@ -118,6 +119,7 @@ void Question::ask() {
   subscription_.reset();
   phase_ = Phase::kAsking;
   const bool waits = wait_index_ > 0;
+  if (waits && resume_parked()) return;
   wait_ = !waits ? Duration::zero() : world_.link.connections().crowded() ? Limits::kTurn : limits().wait;
   if (waits && latest_) wait_ = model::wait_after(latest_->meta, wait_);
   read.min_index = wait_index_;
@@ -131,12 +133,26 @@ void Question::ask() {
                   .timeout = limits().call_timeout,
                   .traffic = Traffic::kWatch};
   if (waits) request.timeout = patience(wait_);
-  ticket_ = world_.link.send(std::move(request), read_.call.token,
-                             [this](Ending ending) { on_ending(std::move(ending)); });
+  request_ = ++requests_;
+  ticket_ = world_.link.send(std::move(request), read_.call.token, [this, number = request_](Ending ending) {
+    // The next blocking query returns what a parked one has missed.
+    number == request_ ? on_ending(std::move(ending)) : parked_.reset();
+  });
+}
+
+bool Question::resume_parked() {
+  std::optional<Parked> parked = std::exchange(parked_, std::nullopt);
+  if (!parked || parked->wait_index != wait_index_) return false;
+  ticket_ = std::move(parked->ticket);
+  request_ = parked->request;
+  asked_at_ = parked->asked_at;
+  wait_ = parked->wait;
+  return true;
 }
 
 void Question::subscribe(std::string target) {
   phase_ = Phase::kStreaming;
+  parked_.reset();
   wait_index_ = 0;
   if (!subscription_) {
     const std::size_t max_json = world_.files == nullptr ? 0 : limits().max_cached_bytes;
@@ -196,6 +212,7 @@ void Question::on_ending(Ending ending) {
   if (ending.interrupted) return ask();
   if (!ending.response.ok()) {
     // After that the agent may be another: what it has is asked for, not what is new.
+    parked_.reset();
     wait_index_ = 0;
     lost_ = ending.response.status();
     const bool about_the_agent =
@@ -318,6 +335,7 @@ void Question::on_down(const Status& why) {
     phase_ = Phase::kAwaitingLink;
   }
   wait_index_ = 0;
+  parked_.reset();
   declined_at_.reset();
   trouble(why);
 }

@@ -79,6 +79,16 @@ class Question final : private Link::Observer, private Subscription::Observer {
     kAwaitingLink,  ///< until it is known again how the agent stands
   };
 
+  /// A blocking query that stays open during a first read. Consul would count an aborted one toward the
+  /// client's connections until its wait ends.
+  struct Parked {
+    std::unique_ptr<Link::Ticket> ticket;
+    std::uint64_t request;
+    Index wait_index;
+    Duration asked_at;
+    Duration wait;
+  };
+
   void on_up() override;
   void on_down(const Status& why) override;
 
@@ -90,6 +100,7 @@ class Question final : private Link::Observer, private Subscription::Observer {
   void start();
   void await_first_read();
   void ask();
+  bool resume_parked();
   void subscribe(std::string target);
   void pause(Duration delay);
   void on_ending(Ending ending);
@@ -134,6 +145,9 @@ class Question final : private Link::Observer, private Subscription::Observer {
   Duration wait_{};
   Duration fell_at_{};  // when an index fell
   std::unique_ptr<Link::Ticket> ticket_;
+  std::uint64_t request_ = 0;  // numbers the requests; that of ticket_
+  std::uint64_t requests_ = 0;
+  std::optional<Parked> parked_;
   std::unique_ptr<Subscription> subscription_;
   std::optional<Duration> declined_at_;  // by the stream
   std::unique_ptr<env::Timer> timer_;

@@ -99,6 +99,7 @@ struct DnsContext {
   const DnsSettings settings;
   NameServers servers;
   std::set<std::string> srv_names{};  ///< those whose last answer had SRV records, in wire form
+  Index changes = 0;
 };
 
 /// Looks a service up again whenever its records expire.
@@ -308,10 +309,10 @@ class DnsFollower final : public Follower {
     table_.fail({too_large ? cause.code() : Code::kUnavailable, cause.message()});
   }
 
-  /// DNS has no index, so this counts the changes.
+  /// DNS has no index, so this counts the changes of all followers. A later read thus has a higher index.
   void number(Result<Snapshot<Instances>> snapshot) {
     if (snapshot.ok()) {
-      if (snapshot->value != numbered_.lock()) ++index_;
+      if (snapshot->value != numbered_.lock()) index_ = ++context_.changes;
       numbered_ = snapshot->value;
       snapshot->index = index_;
     }

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <chrono>
 #include <functional>
-#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -24,8 +23,8 @@ struct FeedContext {
   std::size_t max_saved_bytes;
 };
 
-/// Turns the snapshots of one follower into views for any number of receivers. While the source fails, they
-/// get the last view as not live, from memory or from a file, and then the error. Threads: the loop's.
+/// Turns the snapshots of one follower into views. While the source fails, the receiver gets the last view as
+/// not live, from memory or from a file, and then the error. Threads: the loop's.
 template <class T>
 class Feed {
  public:
@@ -33,16 +32,17 @@ class Feed {
     Result<View<T>> view;
     Status bad_record{};  ///< of an empty view
   };
-  /// Must not destroy the feed or remove a receiver.
+  /// Must not destroy the feed.
   using Receiver = UniqueFunction<void(const Event&)>;
   using Follow = std::function<Result<FollowerPtr>(Emit<T>)>;
 
   /// Views are saved under `saved_name` unless it is empty. `known` is shown if the source fails from the
   /// start.
-  Feed(const FeedContext& context, std::string saved_name, const Follow& follow,
-       std::optional<View<T>> known = {})
+  Feed(const FeedContext& context, std::string saved_name, const Follow& follow, std::optional<View<T>> known,
+       Receiver receiver)
       : context_(context),
         saved_name_(context.files != nullptr ? std::move(saved_name) : ""),
+        receiver_(std::move(receiver)),
         known_(std::move(known)),
         epoch_(known_ ? known_->meta.epoch : 1),
         grace_(context.env.make_timer()),
@@ -51,8 +51,11 @@ class Feed {
       snapshot.ok() ? on_snapshot(*snapshot)
                     : on_error(snapshot.status(), base::is_outage(snapshot.status()));
     });
-    error_ = follower.status();
-    if (!follower.ok()) return;
+    if (!follower.ok()) {
+      context_.env.post(
+          lifetime_.guard([this, refusal = follower.status()] { receiver_({error_ = refusal}); }));
+      return;
+    }
     follower_ = *std::move(follower);
     grace_->start(kGrace, [this] { fall_back(); });
   }
@@ -60,14 +63,12 @@ class Feed {
   Feed(const Feed&) = delete;
   Feed& operator=(const Feed&) = delete;
 
-  /// Returns a number for remove(). The receiver first gets the current state, from the loop.
-  std::uint64_t add(Receiver receiver) {
-    const std::uint64_t number = ++last_receiver_;
-    receivers_.emplace(number, Entry{std::move(receiver)});
-    context_.env.post(lifetime_.guard([this, number] { greet(number); }));
-    return number;
+  /// Passes the current state to `receive`.
+  template <class Receive>
+  void replay(Receive receive) const {
+    if (view_) receive(Event{*view_, bad_record_});
+    if (!error_.ok() && !loading_) receive(Event{error_});
   }
-  void remove(std::uint64_t number) { receivers_.erase(number); }
 
   /// The last view, as not live.
   std::optional<View<T>> last_known() const {
@@ -76,10 +77,14 @@ class Feed {
     return view;
   }
   /// Null unless the view is live.
-  const T* live_value() const { return view_ && view_->meta.live ? view_->value.get() : nullptr; }
+  const View<T>* live_view() const { return view_ && view_->meta.live ? &*view_ : nullptr; }
   const Status& bad_record() const noexcept { return bad_record_; }
-  /// For a feed that is about to end, while another one saves the same views.
-  void skip_saving() { unsaved_ = false; }
+
+  /// Continues the views of a feed whose live value is equal. `value` is the copy to hand out from now on.
+  void succeed(const Feed& other, std::shared_ptr<const T> value) {
+    view_->meta.epoch = epoch_ = std::max(epoch_, other.epoch_);
+    view_->value = std::move(value);
+  }
 
  private:
   /// How long the first result may take before an earlier view is shown.
@@ -87,26 +92,7 @@ class Feed {
   static constexpr Duration kSaveInterval = std::chrono::seconds(1);
   static constexpr bool kCanBeSaved = requires(const T& value) { encode_view(value); };
 
-  struct Entry {
-    Receiver receive;
-    bool greeted = false;
-  };
-
   WallTime confirmed_at() const { return std::max(updated_at_, context_.driver.last_contact()); }
-
-  void greet(std::uint64_t number) {
-    const auto found = receivers_.find(number);
-    if (found == receivers_.end()) return;
-    found->second.greeted = true;
-    if (view_) found->second.receive({*view_, bad_record_});
-    if (!error_.ok() && !loading_) found->second.receive({error_});
-  }
-
-  void tell(const Event& event) {
-    for (auto& [number, entry] : receivers_) {
-      if (entry.greeted) entry.receive(event);
-    }
-  }
 
   void on_snapshot(const Snapshot<T>& snapshot) {
     if (snapshot.is_unknown) return on_error(snapshot.stale, true);
@@ -115,17 +101,18 @@ class Feed {
     causes_.note_success();
     const bool live = snapshot.stale.ok();
     if (live || confirmed_at() == WallTime()) updated_at_ = context_.env.clock().wall();
-    if (view_ && view_->value == snapshot.value && view_->meta.live == live &&
+    if (view_ && emitted_ == snapshot.value && view_->meta.live == live &&
         bad_record_ == snapshot.bad_record && error_ == snapshot.stale)
       return;
     if (view_ && snapshot.index < view_->meta.index) ++epoch_;
     view_ = View<T>{{.index = snapshot.index, .epoch = epoch_, .known_leader = live, .live = live},
                     snapshot.value};
     if (!live) view_->meta.as_of = confirmed_at();
+    emitted_ = snapshot.value;
     bad_record_ = snapshot.bad_record;
     error_ = snapshot.stale;
-    tell({*view_, bad_record_});
-    if (!live) tell({error_});
+    receiver_({*view_, bad_record_});
+    if (!live) receiver_({error_});
     if (!saved_name_.empty() && !std::exchange(unsaved_, true))
       saving_->start(kSaveInterval, [this] { save(); });
   }
@@ -138,17 +125,18 @@ class Feed {
       unsaved_ = !saved_name_.empty();  // with the time of the last contact
       save();
       view_ = last_known();
-      tell({*view_});
+      receiver_({*view_});
     }
     if (cause.code() == Code::kPermissionDenied || cause.code() == Code::kUnauthenticated) forget();
     if (is_outage) fall_back();
-    if (is_news && !loading_) tell({cause});
+    if (is_news && !loading_) receiver_({cause});
   }
 
   /// A caller who has lost the permission does not get the data back during an outage.
   void forget() {
     grace_->cancel();
     view_.reset();
+    emitted_.reset();
     known_.reset();
     fell_back_ = true;
     if (!saved_name_.empty()) context_.files->remove(saved_name_);
@@ -158,14 +146,14 @@ class Feed {
     if (view_ || std::exchange(fell_back_, true)) return;
     if (known_) {
       view_ = std::exchange(known_, std::nullopt);
-      return tell({*view_});
+      return receiver_({*view_});
     }
     if (saved_name_.empty()) return;
     loading_ = true;
     context_.files->load(saved_name_, lifetime_.guard([this](const Result<remote::KeptAnswer>& kept) {
       loading_ = false;
       if (!view_ && kept.ok() && (error_.ok() || is_outage_)) show_saved(*kept);
-      if (!error_.ok()) tell({error_});
+      if (!error_.ok()) receiver_({error_});
     }));
   }
 
@@ -175,7 +163,7 @@ class Feed {
       if (!decode_view(*kept.body, *value).ok()) return;
       view_ =
           View<T>{{.index = kept.index, .epoch = epoch_, .live = false, .as_of = kept.at}, std::move(value)};
-      tell({*view_});
+      receiver_({*view_});
     }
   }
 
@@ -191,8 +179,10 @@ class Feed {
 
   const FeedContext& context_;
   const std::string saved_name_;
+  Receiver receiver_;
   std::optional<View<T>> known_;
   std::optional<View<T>> view_;
+  std::shared_ptr<const T> emitted_;  // the follower's copy of the value of view_
   Status bad_record_;
   Status error_;  // why view_ is not current
   base::RetryState causes_;
@@ -202,8 +192,6 @@ class Feed {
   bool fell_back_ = false;
   bool loading_ = false;  // error_ waits for the saved view
   bool unsaved_ = false;
-  std::map<std::uint64_t, Entry> receivers_;
-  std::uint64_t last_receiver_ = 0;
   const std::unique_ptr<env::Timer> grace_;
   const std::unique_ptr<env::Timer> saving_;
   FollowerPtr follower_;

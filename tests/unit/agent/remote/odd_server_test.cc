@@ -648,6 +648,25 @@ TEST_CASE("an outdated line does not replace a newer result") {
   CHECK((seen.meta().index == 8 && seen.rows() == 0 && seen.meta().live));
 }
 
+TEST_CASE("further watches leave the blocking query open, because Consul counts aborted ones") {
+  OddWorld it;
+  const std::string begun = "HTTP/1.1 200 X\r\n";
+  it.answer = [&](const std::string& head) {
+    return Script{head.find("index=") == std::string::npos ? http(200, kEntry, at_index(7)) : begun};
+  };
+  Seen open;
+  const auto first = it.backend->watch(model::GetKey{"k"}, {}, open);
+  for (int turn = 0; turn < 20; ++turn) {
+    it.world.run_for(100ms);
+    Seen added;
+    const auto second = it.backend->watch(model::GetKey{"k"}, {}, added);
+    REQUIRE(it.world.run_until([&] { return !added.answers.empty(); }, 100ms));
+  }
+  CHECK(it.count("index=7") == 1);
+  it.continue_response(begun, http(200, "[]", at_index(8)).substr(begun.size()));
+  CHECK(it.world.run_until([&] { return open.meta().index == 8; }, 100ms));
+}
+
 TEST_CASE("the read for a further watch can be slow or denied") {
   const bool denied = GENERATE(false, true);
   OddWorld it;
