@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.22...3.25)
+cmake_minimum_required(VERSION 4.4)
 
 if(NOT CMAKE_SOURCE_DIR STREQUAL CMAKE_CURRENT_SOURCE_DIR AND NOT CMAKE_CXX_COMPILER_LOADED)
   message(WARNING "Linking libdiscovery needs the C++ runtime, also from C: add CXX to the languages of your project()")
@@ -14,6 +14,13 @@ project(
   VERSION 0.4.0
   DESCRIPTION "Embeddable service discovery: registry, health checks, key/value store, locks, Raft"
   LANGUAGES CXX)
+
+# The builds for arm64 and Windows use Debian's cross compilers, which are older.
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16 AND NOT CMAKE_CROSSCOMPILING)
+  message(FATAL_ERROR "libdiscovery needs GCC 16 or later, but ${CMAKE_CXX_COMPILER} is ${CMAKE_CXX_COMPILER_VERSION}. "
+                      "Set CXX and use a new build directory, or run scripts/setup --conda.")
+endif()
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF) # there are no modules
 
 include(GNUInstallDirs)
 

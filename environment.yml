@@ -5,10 +5,10 @@ channels:
   - nodefaults
 dependencies:
   # Tools
-  - gxx>=11
+  - gxx>=16
   - conda-gcc-specs # lets programs find the environment's libraries without activation
   - binutils
-  - cmake>=3.22
+  - cmake>=4.4
   - ninja
   - pkg-config
   - ccache
@@ -31,8 +31,8 @@ dependencies:
   # Web interface
   - esbuild>=0.17
   - gzip
-  - nodejs # its npm installs Preact
+  - nodejs>=26 # its npm installs Preact
   # Tests
   - catch2
   - cpp-httplib
-  - python>=3.9
+  - python>=3.15

@@ -13,10 +13,8 @@ add_library(discovery_flags INTERFACE)
 target_compile_options(
   discovery_flags INTERFACE -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wnon-virtual-dtor
                             $<$<BOOL:${DISCOVERY_WERROR}>:-Werror>)
-if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
-  # Wrong about strings that are built up when it optimises (GCC bugs 105651, 105329, 105762), and about moved variants (105562).
-  target_compile_options(discovery_flags INTERFACE -Wno-restrict -Wno-stringop-overflow -Wno-array-bounds -Wno-maybe-uninitialized)
-endif()
+# Abseil 20220623 includes <ciso646>, which has a #warning.
+target_compile_options(discovery_flags INTERFACE -Wno-cpp)
 
 # A host's flags for its own code reach ours too, which needs exceptions and RTTI and has other warnings.
 if(NOT PROJECT_IS_TOP_LEVEL)
@@ -132,7 +130,7 @@ endif()
 function(discovery_own_code target)
   set_target_properties(
     ${target}
-    PROPERTIES CXX_STANDARD 20
+    PROPERTIES CXX_STANDARD 23
                CXX_STANDARD_REQUIRED ON
                CXX_EXTENSIONS OFF
                CXX_VISIBILITY_PRESET hidden

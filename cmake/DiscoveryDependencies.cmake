@@ -7,13 +7,13 @@
 function(discovery_require_standard_library feature header code)
   cmake_reset_check_state()
   set(CMAKE_REQUIRED_FLAGS -w)
-  set(CMAKE_CXX_STANDARD 20)
+  set(CMAKE_CXX_STANDARD 23)
   set(CMAKE_TRY_COMPILE_TARGET_TYPE STATIC_LIBRARY) # independent of the host's link flags
   check_cxx_source_compiles("#include <${header}>\n${code}" DISCOVERY_HAVE_${header})
   if(NOT DISCOVERY_HAVE_${header})
     unset(DISCOVERY_HAVE_${header} CACHE) # the next run checks again
     message(FATAL_ERROR "The standard library of ${CMAKE_CXX_COMPILER} lacks ${feature}. libdiscovery needs at least "
-                        "libstdc++ 11 or libc++ 20; with Apple's, Xcode 26 and a deployment target of macOS 26; "
+                        "libstdc++ 16 or libc++ 20; with Apple's, Xcode 26 and a deployment target of macOS 26; "
                         "with MinGW, POSIX threads.")
   endif()
 endfunction()
@@ -40,6 +40,22 @@ discovery_find_header(asio.hpp libasio-dev)
 discovery_find_header(rapidjson/document.h rapidjson-dev)
 discovery_find_header(msgpack.hpp libmsgpack-cxx-dev)
 discovery_find_header(boost/beast/http/basic_parser.hpp libboost-dev)
+
+# RapidJSON 1.1.0 has an unused operator that assigns to constant members, which current compilers reject. The daemon and
+# the tests then use a copy without it. The libraries do not include that header.
+if(DISCOVERY_BUILD_DAEMON OR DISCOVERY_BUILD_TESTS)
+  block()
+    set(original "${DISCOVERY_HEADER_rapidjson_document_h}/rapidjson")
+    set(copy "${PROJECT_BINARY_DIR}/third_party")
+    file(READ "${original}/document.h" document)
+    string(REPLACE "{ s = rhs.s; length = rhs.length; }" "= delete;" corrected "${document}")
+    if(NOT corrected STREQUAL document)
+      file(COPY "${original}" DESTINATION "${copy}" NO_SOURCE_PERMISSIONS PATTERN document.h EXCLUDE)
+      file(CONFIGURE OUTPUT "${copy}/rapidjson/document.h" CONTENT "@corrected@" @ONLY)
+      target_include_directories(discovery_third_party_headers SYSTEM BEFORE INTERFACE "${copy}")
+    endif()
+  endblock()
+endif()
 
 set(DISCOVERY_THIRD_PARTY_DEFINITIONS ASIO_STANDALONE ASIO_NO_DEPRECATED)
 
@@ -152,24 +168,6 @@ else()
 endif()
 
 # --- the daemon --------------------------------------------------------------------------------------------------------
-
-# The libraries do not include this header.
-if(DISCOVERY_BUILD_DAEMON OR DISCOVERY_BUILD_TESTS)
-  cmake_push_check_state()
-  set(CMAKE_REQUIRED_INCLUDES "${DISCOVERY_HEADER_rapidjson_document_h}")
-  set(CMAKE_REQUIRED_FLAGS -w)
-  check_cxx_source_compiles("#include <rapidjson/document.h>\nint main() {}" DISCOVERY_RAPIDJSON_COMPILES)
-  cmake_pop_check_state()
-  if(NOT DISCOVERY_RAPIDJSON_COMPILES)
-    set(header "${DISCOVERY_HEADER_rapidjson_document_h}/rapidjson/document.h")
-    # The next run searches and checks again.
-    unset(DISCOVERY_HEADER_rapidjson_document_h CACHE)
-    unset(DISCOVERY_RAPIDJSON_COMPILES CACHE)
-    message(FATAL_ERROR "This compiler rejects ${header}, which discoveryd and the tests need. RapidJSON 1.1.0 has an "
-                        "error in GenericStringRef::operator=. Run `scripts/setup --conda` on Linux with glibc, or "
-                        "`brew update && brew reinstall rapidjson` with Homebrew, or add a later snapshot to CMAKE_PREFIX_PATH.")
-  endif()
-endif()
 
 if(DISCOVERY_BUILD_DAEMON)
   # Only Protobuf's own package knows which parts of Abseil it needs. Debian does not ship it.

@@ -11,7 +11,7 @@ if(DISCOVERY_BUILD_UI)
     unset(DISCOVERY_PREACT CACHE) # an upgrade from 8 to 10 moves the file
   endif()
   foreach(folder /usr/share/nodejs /usr/lib/nodejs "${PROJECT_SOURCE_DIR}/build/preact/node_modules")
-    # The entry points of Preact 8 and 10.
+    # The entry points of Preact 8 and of later versions.
     find_file(DISCOVERY_PREACT NAMES src/preact.js src/index.js PATHS "${folder}/preact" NO_DEFAULT_PATH NO_CMAKE_FIND_ROOT_PATH)
   endforeach()
   mark_as_advanced(DISCOVERY_ESBUILD DISCOVERY_GZIP DISCOVERY_PREACT)
@@ -38,7 +38,7 @@ else()
     message(WARNING "discoveryd is built without its web interface, which needs:\n"
                     "  esbuild: ${DISCOVERY_ESBUILD}\n"
                     "  gzip: ${DISCOVERY_GZIP}\n"
-                    "  Preact 8 or 10: ${DISCOVERY_PREACT}\n"
+                    "  Preact 8 to 11: ${DISCOVERY_PREACT}\n"
                     "scripts/setup installs them. -DDISCOVERY_PREACT=FILE names Preact's entry point, and "
                     "-DDISCOVERY_BUILD_UI=OFF turns this warning off.")
   endif()

@@ -19,6 +19,7 @@ endforeach()
 if(header_sources)
   add_library(header_test OBJECT EXCLUDE_FROM_ALL ${header_sources})
   target_link_libraries(header_test PRIVATE discovery discovery_flags) # as a host sees them: no private include root
+  set_target_properties(header_test PROPERTIES CXX_STANDARD 20) # the library's own sources are C++23
 endif()
 
 # --- how test code is compiled ---------------------------------------------------------------------------------------
@@ -31,6 +32,8 @@ endif()
 # Only clang's -Wconversion covers signedness; tests follow GCC's rules. A target, so that it comes after discovery_flags.
 add_library(discovery_test_flags INTERFACE)
 target_compile_options(discovery_test_flags INTERFACE $<$<CXX_COMPILER_ID:Clang>:-Wno-sign-conversion>)
+# GCC suspects any function that takes a temporary and returns a reference, as lookups of fixtures by name do.
+target_compile_options(discovery_test_flags INTERFACE $<$<CXX_COMPILER_ID:GNU>:-Wno-dangling-reference>)
 
 # Full optimisation is slow on a test framework's macros. GCC's -Og compiles as fast as -O0, and the tests run faster.
 function(discovery_test_code target)
@@ -38,7 +41,8 @@ function(discovery_test_code target)
   target_compile_options(${target} PRIVATE $<IF:$<AND:$<CXX_COMPILER_ID:GNU>,$<CONFIG:Release>>,-Og,-O0> -U_FORTIFY_SOURCE)
   set_property(TARGET ${target} PROPERTY POSITION_INDEPENDENT_CODE) # alike for all: they share a header
   target_link_libraries(${target} PRIVATE $<TARGET_NAME_IF_EXISTS:discovery_daemon> discovery_internal Catch2::Catch2
-                                          httplib::httplib OpenSSL::SSL OpenSSL::Crypto discovery_test_flags)
+                                          httplib::httplib OpenSSL::SSL OpenSSL::Crypto discovery_test_flags
+                                          discovery_third_party_headers)
   if(Catch2_VERSION VERSION_GREATER_EQUAL 3)
     target_include_directories(${target} PRIVATE "${support_dir}/catch2_v3")
   endif()

@@ -1,6 +1,6 @@
 # A project of its own, which builds the examples of the C API against the installed client library.
 
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 project(c_api_examples C CXX)
 
 set(CMAKE_C_STANDARD 11)

@@ -4,8 +4,10 @@ ARG BASE=debian:12-slim
 
 FROM ${BASE} AS build
 WORKDIR /src
-COPY scripts/setup scripts/
-RUN scripts/setup --daemon
+COPY --from=mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
+COPY --from=mambaorg/micromamba:2 /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
+COPY scripts/setup scripts/toolchain scripts/
+RUN scripts/toolchain && scripts/setup --daemon
 COPY . .
 RUN scripts/build release -DDISCOVERY_BUILD_TESTS=OFF -DDISCOVERY_BUILD_BENCH=OFF -DDISCOVERY_BUILD_EXAMPLES=OFF \
       -DDISCOVERY_INSTALL=OFF discoveryd \

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds packaging/docker/Dockerfile with buildah on a debootstrap root. Needs root on Debian 12.
 #   tests/containers/build_image.sh              replaces the build stage with the daemon of DISCOVERY_PRESET
-#   tests/containers/build_image.sh --compile    runs the build stage too
+#   tests/containers/build_image.sh --compile    runs the build stage too, with this system's micromamba
 # Writes rootfs/ and image.json to build/containers, and caches layers there. DEBIAN_MIRROR overrides debootstrap's mirror.
 set -euo pipefail
 if [ "${1:---compile}" != --compile ] || [ "$(id -u)" -ne 0 ]; then
@@ -33,6 +33,10 @@ options=(--isolation chroot --layers --pull-never --build-arg BASE=localhost/bas
 if [ $# -eq 0 ]; then
   packaging/docker/stage-daemon.sh "build/${DISCOVERY_PRESET:-quick}/discoveryd" "$work/prebuilt/out"
   options+=(--build-context "build=$work/prebuilt")
+else
+  install -D "$(command -v micromamba)" "$work/micromamba/bin/micromamba"
+  cp -L --parents /etc/ssl/certs/ca-certificates.crt "$work/micromamba"
+  options+=(--build-context "mambaorg/micromamba:2=$work/micromamba")
 fi
 buildah build "${options[@]}" -f packaging/docker/Dockerfile -t localhost/discoveryd .
 

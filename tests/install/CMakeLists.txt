@@ -1,6 +1,6 @@
 # A program outside this repository that uses libdiscovery; run.sh builds it in each of the ways that DISCOVERY_BY names:
 # installed (find_package), beside it (add_subdirectory), or fetched (FetchContent). The target is the same for all.
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 project(discovery_consumer LANGUAGES CXX)
 
 set(DISCOVERY_BY find_package CACHE STRING "find_package, add_subdirectory or FetchContent")

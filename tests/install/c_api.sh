@@ -78,7 +78,7 @@ run_examples cmake
 
 mkdir only-c
 cat >only-c/CMakeLists.txt <<CMAKE
-cmake_minimum_required(VERSION 3.16)
+cmake_minimum_required(VERSION 4.4)
 project(only_c C)
 find_package(discovery REQUIRED COMPONENTS client)
 add_executable(service "$examples/service.c")

@@ -9,7 +9,7 @@ venv=${XDG_CACHE_HOME:-$HOME/.cache}/libdiscovery/conan
 PATH=$PATH:$venv/bin
 if ! command -v conan >/dev/null; then
   python3 -m venv "$venv"
-  "$venv/bin/pip" -q install 'conan>=2.21,<3'
+  "$venv/bin/pip" -q install 'conan>=2.36,<3'
 fi
 
 CONAN_HOME=$(mktemp -d)

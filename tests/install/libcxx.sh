@@ -7,7 +7,7 @@ tools=${XDG_CACHE_HOME:-$HOME/.cache}/libdiscovery/libcxx
 if [ ! -x "$tools/bin/clang++" ]; then micromamba create -y -p "$tools" -c conda-forge clangxx=22 libcxx-devel=22; fi
 
 # Without its configuration file, this clang uses the system's C library and headers.
-flags="--no-default-config --target=$(g++ -dumpmachine) --sysroot=/ -stdlib=libc++"
+flags="--no-default-config --target=$(g++ -print-multiarch) --sysroot=/ -stdlib=libc++"
 cmake -G Ninja -S tests/install/client -B build/libcxx --log-level=WARNING -DDISCOVERY_SOURCE="$PWD" \
   -DCMAKE_CXX_COMPILER="$tools/bin/clang++" -DCMAKE_CXX_FLAGS="$flags" \
   -DCMAKE_EXE_LINKER_FLAGS="-L$tools/lib -Wl,-rpath,$tools/lib" -DDISCOVERY_CLIENT_ONLY=ON

@@ -27,13 +27,13 @@ chmod +x "$work"/bin/*
 # The dependencies' headers, without those of the host's C library.
 ln -sf /usr/include/{absl,asio,asio.hpp,boost,catch2,expat.h,expat_external.h,google,leveldb,libdeflate.h} \
   /usr/include/{msgpack,msgpack.hpp,nettle,nghttp2,re2,yaml.h,zconf.h,zlib.h} "$work/include"
-ln -sf /usr/include/{,"$(gcc -dumpmachine)"/}openssl/* "$work/include/openssl"
+ln -sf /usr/include/{,"$(gcc -print-multiarch)"/}openssl/* "$work/include/openssl"
 # RapidJSON 1.1.0 has an unused operator that this Clang rejects.
 cp -pr /usr/include/rapidjson "$work/include"
 sed -i 's/{ s = rhs.s; length = rhs.length; }/= delete;/' "$work/include/rapidjson/document.h"
 
 # shellcheck disable=SC2034 # for the scripts that source this one
-cxx=("$work/bin/c++" -std=c++20 -O0 -I. -Iinclude -isystem "$work/include")
+cxx=("$work/bin/c++" -std=c++23 -O0 -I. -Iinclude -isystem "$work/include")
 
 # build_client CMAKE_OPTION...: builds discovery::client in $work/client.
 build_client() {

@@ -20,7 +20,7 @@ PROGRAMS = ["cmake", "ninja", "pkg-config", "protoc", "esbuild", "gzip", "python
             "ccache", "mold", "git", "ip", "curl", "dig"]
 
 # The file `absent` names a header that is missing until a package is installed.
-COMPILER = """[ "$1" != --version ] || { echo 'g++ (Vendor) 12.2.0'; exit; }
+COMPILER = """[ "$1" != --version ] || { echo 'g++ (Vendor) 16.2.0'; exit; }
 read -r line; read -r header <absent || exit 0
 [[ $line != *"$header"* ]]"""
 MANAGER = """[ "$1" != --prefix ] || exit 0
@@ -179,7 +179,7 @@ class ScriptsTest(unittest.TestCase):
     def test_an_old_tool_is_named_or_replaced(self) -> None:
         self.move("checkout")
         self.tool("cmake", "echo cmake version 3.9.6")
-        self.assertIn("cmake>=3.22 (found 3.9)", self.script("run", status=1))
+        self.assertIn("cmake>=4.4 (found 3.9)", self.script("run", status=1))
         self.tool("conda", CONDA)
         self.write("build/quick/CMakeCache.txt", "CMAKE_COMMAND:INTERNAL=/usr/bin/cmake")
         self.script("run")
@@ -266,7 +266,22 @@ class ScriptsTest(unittest.TestCase):
 
     def test_ci_requires_every_package(self) -> None:
         self.tool("dpkg-query", "[[ $* == *mold ]] || echo installed")
+        self.tool("node", "echo v26.0.0")
         self.assertIn("installing mold\n", self.script("setup", "--ci", status=1))
+
+    def test_ci_names_a_tool_that_is_missing_or_old(self) -> None:
+        self.assertIn("node>=26 on the PATH (found: none)", self.script("setup", "--ci", status=1))
+        self.tool("node", "echo v26.0.0")
+        self.tool("go", '[ "$1" = version ] && echo go version go1.26.3 linux/amd64')
+        self.assertIn("go>=1.27 on the PATH (found: 1.26)", self.script("setup", "--long", status=1))
+        self.assertNotIn("apt-get", self.calls())
+
+    @unittest.skipUnless(shutil.which("g++-12"), "needs an old compiler")
+    def test_configuring_refuses_an_old_gcc(self) -> None:
+        run = subprocess.run(["cmake", "--preset", "quick", "-B", self.root / "old", "-DCMAKE_CXX_COMPILER=g++-12"],
+                             cwd=ROOT, capture_output=True, text=True, timeout=TIMEOUT, check=False)
+        self.assertNotEqual(run.returncode, 0)
+        self.assertIn("needs GCC 16 or later", run.stderr)
 
     def test_jobs_without_nproc(self) -> None:
         self.tool("cmake", 'echo "jobs=$CMAKE_BUILD_PARALLEL_LEVEL"')

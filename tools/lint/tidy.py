@@ -13,7 +13,7 @@ from pathlib import Path
 
 PROGRAM = "clang-tidy-22"
 SYSTEM_HEADERS = Path("/usr/include")
-FLAGS = ["-std=c++20", "-I.", "-Iinclude", "-DASIO_STANDALONE", "-DASIO_NO_DEPRECATED", '-DDISCOVERY_VERSION="0"']
+FLAGS = ["-std=c++23", "-I.", "-Iinclude", "-DASIO_STANDALONE", "-DASIO_NO_DEPRECATED", '-DDISCOVERY_VERSION="0"']
 
 
 def write_patched_headers(folder: Path) -> None:

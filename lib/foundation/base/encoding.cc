@@ -45,11 +45,11 @@ std::uint64_t letters_of(std::uint64_t bits) {
 std::uint64_t load_big_endian(const char* from) {
   std::uint64_t value = 0;
   std::memcpy(&value, from, sizeof(value));
-  return std::endian::native == std::endian::little ? __builtin_bswap64(value) : value;
+  return std::endian::native == std::endian::little ? std::byteswap(value) : value;
 }
 
 void store_little_endian(char* to, std::uint64_t value) {
-  if (std::endian::native == std::endian::big) value = __builtin_bswap64(value);
+  if (std::endian::native == std::endian::big) value = std::byteswap(value);
   std::memcpy(to, &value, sizeof(value));
 }
 
@@ -100,7 +100,7 @@ constexpr auto kParts = [] {
   for (std::size_t place = 0; place < parts.size(); ++place) {
     for (std::size_t c = 0; c < kDigits.size(); ++c) {
       const std::uint32_t bits = std::uint32_t{kDigits[c]} << (26 - 6 * place);
-      parts[place][c] = kDigits[c] == kNoDigit ? kNoGroup : __builtin_bswap32(bits);
+      parts[place][c] = kDigits[c] == kNoDigit ? kNoGroup : std::byteswap(bits);
     }
   }
   return parts;
@@ -146,7 +146,7 @@ std::size_t decode_plain_groups(std::string_view text, std::string& out) {
     std::uint32_t bytes = kParts[0][byte_at(from)] | kParts[1][byte_at(from + 1)] |
                           kParts[2][byte_at(from + 2)] | kParts[3][byte_at(from + 3)];
     if ((bytes & kNoGroup) != 0) break;
-    if (std::endian::native == std::endian::big) bytes = __builtin_bswap32(bytes);
+    if (std::endian::native == std::endian::big) bytes = std::byteswap(bytes);
     std::memcpy(to, &bytes, sizeof bytes);
   }
   out.resize(start + at / 4 * 3);

@@ -102,7 +102,7 @@ Group runtime_group() {
           {"goroutines", std::to_string(process_facts().threads)},
           {"max_procs", processors},
           {"os", std::string(os::system_name())},
-          {"version", "C++20"}};
+          {"version", "C++23"}};
 }
 
 }  // namespace

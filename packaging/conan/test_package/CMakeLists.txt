@@ -1,4 +1,4 @@
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 project(discovery_test_package LANGUAGES CXX)
 
 find_package(discovery REQUIRED)

@@ -1,6 +1,6 @@
 module watcher
 
-go 1.19
+go 1.27
 
 require (
 	github.com/hashicorp/consul-server-connection-manager v0.1.4

@@ -1,5 +1,5 @@
 # Unit tests of a service that links discovery::client, against an installed libdiscovery.
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 project(greeter_test LANGUAGES CXX)
 
 find_package(discovery REQUIRED COMPONENTS client testing)

@@ -1,5 +1,5 @@
 # Hosts with their own versions of the libraries that libdiscovery uses; see ../other_versions.sh.
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 project(other_versions LANGUAGES CXX)
 enable_testing()
 

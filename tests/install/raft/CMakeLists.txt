@@ -1,6 +1,6 @@
 # Programs that use discovery::raft: from the folder DISCOVERY_SOURCE, or installed. BESIDE lists other components, each
 # of which is linked with it in both orders.
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 project(discovery_raft_consumer LANGUAGES CXX)
 
 if(DISCOVERY_SOURCE)

@@ -1,5 +1,5 @@
 # The programs that tests/platforms/windows.py runs. The library is added as in a user's project.
-cmake_minimum_required(VERSION 3.22)
+cmake_minimum_required(VERSION 4.4)
 project(windows_tests CXX)
 
 cmake_path(SET root NORMALIZE "${PROJECT_SOURCE_DIR}/../../..")

@@ -115,7 +115,9 @@ TEST_CASE_METHOD(Multiplexed, "bodies may exceed the flow-control windows", "[ht
 }
 
 TEST_CASE_METHOD(Multiplexed, "an oversized body is answered before its end", "[http2]") {
-  auto& stream = GENERATE(true, false) ? ask("POST", {{"content-length", "2000"}}) : ask("POST");
+  std::vector<Field> fields;
+  if (GENERATE(true, false)) fields = {{"content-length", "2000"}};
+  auto& stream = ask("POST", fields);
   client.send(stream, std::string(1001, 'x'));
   run();
   CHECK(handler.requests.at(0).body_too_large);
