@@ -32,6 +32,7 @@ endif()
 # Only clang's -Wconversion covers signedness; tests follow GCC's rules. A target, so that it comes after discovery_flags.
 add_library(discovery_test_flags INTERFACE)
 target_compile_options(discovery_test_flags INTERFACE $<$<CXX_COMPILER_ID:Clang>:-Wno-sign-conversion>)
+target_compile_options(discovery_test_flags INTERFACE $<$<CXX_COMPILER_ID:Clang>:-Wno-c2y-extensions>) # Catch2's __COUNTER__
 # GCC suspects any function that takes a temporary and returns a reference, as lookups of fixtures by name do.
 target_compile_options(discovery_test_flags INTERFACE $<$<CXX_COMPILER_ID:GNU>:-Wno-dangling-reference>)
 

@@ -26,7 +26,7 @@ namespace d = discovery;
 using namespace std::chrono_literals;
 
 template <class... Words>
-void print(std::ostream& out, const Words&... words) {
+void print_line(std::ostream& out, const Words&... words) {
   std::ostringstream line;
   ((line << words << '\t'), ...);
   line << '\n';
@@ -41,7 +41,7 @@ std::string now() {
 
 void require(const d::Status& status) {
   if (status.ok()) return;
-  print(std::cerr, now(), "fatal", status.to_string());
+  print_line(std::cerr, now(), "fatal", status.to_string());
   std::_Exit(1);
 }
 
@@ -53,7 +53,7 @@ T value_of(d::Result<T> result) {
 
 class Log final : public d::LogSink {
   void write(d::Level level, std::string_view module, std::string_view message) noexcept override {
-    if (level >= d::Level::kInfo) print(std::cerr, now(), module, message);
+    if (level >= d::Level::kInfo) print_line(std::cerr, now(), module, message);
   }
 };
 
@@ -62,7 +62,7 @@ class Log final : public d::LogSink {
 void record_term(const d::Term& term) {
   const std::string begin = now();
   for (std::string end = begin; term.alive(); end = now()) {
-    print(std::cout, "term", term.fence(), begin, end);
+    print_line(std::cout, "term", term.fence(), begin, end);
     term.sleep_for(50ms);
   }
 }
@@ -80,7 +80,7 @@ std::optional<d::Registration> register_service(const d::Registry& registry, con
   for (;; std::this_thread::sleep_for(200ms)) {
     auto added = registry.add(spec, {.timeout = 10s}).get();
     if (added.ok()) return *std::move(added);
-    print(std::cerr, now(), "add", added.status().to_string());
+    print_line(std::cerr, now(), "add", added.status().to_string());
     if (added.status().code() == d::Code::kFailedPrecondition) return std::nullopt;
   }
 }
@@ -93,7 +93,7 @@ void put_expiring(d::Agent& agent, const std::string& key, d::Duration lifetime)
     agent.kv()
         .put(Put{.key = key, .value = "x", .expire_after = lifetime})
         .then([key, begin](const auto& written) {
-          if (written.ok()) print(std::cout, "expiring", key, begin);
+          if (written.ok()) print_line(std::cout, "expiring", key, begin);
         });
   }
 }
@@ -133,8 +133,9 @@ class Service {
     for (const auto& instance : *peers.value)
       instances << instance->id << '=' << d::to_string(instance->health) << ' ';
     for (const std::uint32_t number : shards.value->numbers) numbers << number << ' ';
-    print(std::cout, "status", serial, peers.meta.live && shards.meta.live && leader.meta.live,
-          leadership_.leading(), leader.value->value_or(d::Leader()).value, instances.str(), numbers.str());
+    print_line(std::cout, "status", serial, peers.meta.live && shards.meta.live && leader.meta.live,
+               leadership_.leading(), leader.value->value_or(d::Leader()).value, instances.str(),
+               numbers.str());
   }
 
   d::Agent& agent_;
