@@ -11,7 +11,7 @@
 namespace discovery::node {
 
 Result<std::unique_ptr<AuditTrail>> AuditTrail::open(env::Env& env, const agent::Config& config) {
-  auto trail = std::make_unique<AuditTrail>(env);
+  auto trail = std::make_unique<AuditTrail>();
   if (!config.audit.enabled) return trail;
   Result<LogFile::Options> file = audit::read_sink(config.audit.sink);
   if (!file.ok()) return file.status();

@@ -21,7 +21,7 @@ class AuditTrail {
   /// Opens the file if the audit log is enabled. `env` outlives the result. Errors: as audit::read_sink() and
   /// audit::Log::open(). Blocks.
   static Result<std::unique_ptr<AuditTrail>> open(env::Env& env, const agent::Config& config);
-  explicit AuditTrail(env::Env& env) : env_(env) {}
+  AuditTrail() = default;
   /// Writes what is left. Blocks.
   ~AuditTrail();
   AuditTrail(const AuditTrail&) = delete;
@@ -43,7 +43,6 @@ class AuditTrail {
                     UniqueFunction<void(std::optional<std::string>)> done);
   void collect(metrics::Registry& metrics);
 
-  env::Env& env_;
   std::shared_ptr<audit::Log> log_;
   model::Backend* state_ = nullptr;
   audit::Writer::Counters reported_;

@@ -46,7 +46,6 @@ class RenderedSource final : public WatchSource {
 class RecordingExchange final : public http1::Exchange {
  public:
   explicit RecordingExchange(env::Env& env) : env_(env) {}
-  virtual ~RecordingExchange() = default;
 
   void send(http1::Response&&) override { FAIL("a stream sends no whole response"); }
   void start_stream(http1::Response&&) override {}
