@@ -1,6 +1,7 @@
 # A program outside this repository that uses libdiscovery; run.sh builds it in each of the ways that DISCOVERY_BY names:
 # installed (find_package), beside it (add_subdirectory), or fetched (FetchContent). The target is the same for all.
 cmake_minimum_required(VERSION 4.4)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 project(discovery_consumer LANGUAGES CXX)
 
 set(DISCOVERY_BY find_package CACHE STRING "find_package, add_subdirectory or FetchContent")

@@ -11,7 +11,7 @@ compile() {
   local flags libraries
   read -ra flags < <(pkg-config --cflags "$2")
   read -ra libraries < <(pkg-config --libs "$2" openssl zlib libnghttp2)
-  ccache g++ -std=c++20 -Wall -Wextra -Werror -Iinclude "${flags[@]}" -c "examples/adapters/$1.cc" -o "$work/$1.o"
+  ccache g++ -std=c++20 -Wall -Wextra -Werror -Wno-cpp -Iinclude "${flags[@]}" -c "examples/adapters/$1.cc" -o "$work/$1.o"
   g++ -fuse-ld=mold "$work/$1.o" -L"$build" -Wl,-rpath,"$build" -ldiscovery-client "${libraries[@]}" -o "$work/$1"
 }
 

@@ -28,7 +28,7 @@ done
 rm -rf "$system/src"
 tests/install/snapshot_repository.sh "$system/src"
 
-inside=(chroot "$system" env -i HOME=/root PATH=/usr/local/bin:/usr/bin)
+inside=(unshare --root="$system" --mount-proc env -i HOME=/root PATH=/usr/local/bin:/usr/bin)
 "${inside[@]}" cmake -S /src/repository/tests/install/client -B /src/build \
   -DDISCOVERY_URL=file:///src/repository -DWATCH_PROGRAMS=ON
 if said=$("${inside[@]}" cmake --build /src/build --target watch_discovery 2>&1); then fail "the full library builds"; fi

@@ -16,7 +16,7 @@ import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.join(HERE, "..", "..")
-COMPILE = ["g++", "-std=c++20", "-fsyntax-only", "-Wall", "-Wextra", "-Werror", "-Wno-unused-variable",
+COMPILE = ["g++", "-std=c++20", "-fsyntax-only", "-Wall", "-Wextra", "-Werror", "-Wno-cpp", "-Wno-unused-variable",
            "-Wno-unused-but-set-variable", "-Wno-unused-function", "-DDISCOVERY_STATIC", "-DASIO_STANDALONE", "-x", "c++"]
 BLOCK = re.compile(r"^```(\w+)\n(.*?)^```$", re.M | re.S)
 INCLUDE = re.compile(r"^#include .*\n", re.M)

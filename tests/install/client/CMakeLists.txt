@@ -1,5 +1,6 @@
 # A program that uses discovery::client: from the git URL DISCOVERY_URL, from the folder DISCOVERY_SOURCE, or installed.
 cmake_minimum_required(VERSION 4.4)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 project(discovery_client_consumer LANGUAGES CXX)
 
 if(DISCOVERY_URL)

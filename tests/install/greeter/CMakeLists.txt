@@ -1,5 +1,6 @@
 # Unit tests of a service that links discovery::client, against an installed libdiscovery.
 cmake_minimum_required(VERSION 4.4)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 project(greeter_test LANGUAGES CXX)
 
 find_package(discovery REQUIRED COMPONENTS client testing)

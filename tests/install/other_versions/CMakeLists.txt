@@ -1,5 +1,6 @@
 # Hosts with their own versions of the libraries that libdiscovery uses; see ../other_versions.sh.
 cmake_minimum_required(VERSION 4.4)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 project(other_versions LANGUAGES CXX)
 enable_testing()
 

@@ -1,6 +1,7 @@
 # Programs that use discovery::raft: from the folder DISCOVERY_SOURCE, or installed. BESIDE lists other components, each
 # of which is linked with it in both orders.
 cmake_minimum_required(VERSION 4.4)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 project(discovery_raft_consumer LANGUAGES CXX)
 
 if(DISCOVERY_SOURCE)

@@ -1,5 +1,6 @@
 # The programs that tests/platforms/windows.py runs. The library is added as in a user's project.
 cmake_minimum_required(VERSION 4.4)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 project(windows_tests CXX)
 
 cmake_path(SET root NORMALIZE "${PROJECT_SOURCE_DIR}/../../..")
