@@ -257,6 +257,25 @@ def equal_watches_follow_the_request_that_is_ahead(folder):
         older = newer
 
 
+def an_open_watch_keeps_its_request_until_the_next_is_accepted(folder):
+    api = ScriptedApi(folder)
+    actor = Actor(api.url)
+    older = begin_watch(api, actor)
+    older.answer(200)
+    older.event("MODIFIED", versioned("a", 6, "192.0.2.2"))
+    actor.await_addresses("web", [TWO])
+    time.sleep(0.3)  # the client polls for the acceptance
+    actor.send("watch", "further", "web")
+    api.next(watch=None).answer(200, listing(7, versioned("a", 6, "192.0.2.2")))
+    actor.reply()
+    unanswered = api.next(watch="true")
+    older.event("MODIFIED", versioned("a", 8, "192.0.2.1"))
+    actor.await_addresses("web", [ONE])
+    unanswered.answer(429, {}, Retry_After="10")
+    actor.await_stale("further")
+    expect("the errors", actor.ask("latest", "web")["errors"], [])
+
+
 def a_probe_ends_no_watch_that_works(folder):
     api = ScriptedApi(folder)
     actor = Actor(api.url)
@@ -323,7 +342,8 @@ CASES = [a_starting_server_is_an_outage, a_waiting_claim_outlives_refusals, rene
          respects_a_deleted_lease_across_calls, a_status_code_proves_nothing_about_a_lease, a_throttled_watch_waits_and_resumes,
          chooses_one_port_for_a_service, terminating_pods_are_the_last_resort, reads_a_repaired_kubeconfig,
          a_new_port_keeps_the_ready_pods, an_external_name_is_no_empty_service, a_try_trusts_no_clock,
-         a_further_watch_leaves_the_open_one_alone, equal_watches_follow_the_request_that_is_ahead]
+         a_further_watch_leaves_the_open_one_alone, equal_watches_follow_the_request_that_is_ahead,
+         an_open_watch_keeps_its_request_until_the_next_is_accepted]
 LONG = [a_probe_ends_no_watch_that_works, tries_each_address_of_the_api_server, uses_renewed_client_certificates,
         a_holder_without_a_watch_notices_a_deletion, the_last_slice_goes_whatever_the_service_is,
         only_the_first_try_waits_also_after_observing]

@@ -164,7 +164,7 @@ void Connections::trim_idle(Duration age) {
 }
 
 void Connections::keep(std::size_t url, std::unique_ptr<http1::ClientConnection> connection, bool urgent) {
-  if (url != current_) return;
+  if (url != current_ || connection->remote() != peer_) return;
   if (urgent) {
     for (Idle& each : idle_) each.reserved = false;
   }

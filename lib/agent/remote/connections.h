@@ -106,8 +106,8 @@ class Connections {
   /// Ends all blocking queries and streams with `why`, and forgets the connections that nobody uses: the
   /// agent does not answer.
   void break_off(const Status& why);
-  /// Ends the watches, session renewals and reads of registrations that another URL than the current has yet
-  /// to answer, so that their owners repeat them.
+  /// Ends the watches, session renewals and reads of registrations that another URL or address than the
+  /// current has yet to answer, so that their owners repeat them.
   void end_stranded();
   /// The next URL's turn, if there are several.
   void try_next_url();
@@ -183,6 +183,7 @@ class Connections {
   bool peer_keeps_alive_ = true;           // as of the last spare connection
   http1::BufferPool buffers_;
   std::size_t current_ = 0;  // the URL that was reached last
+  env::Endpoint peer_;       // where the last connection went
   std::array<Lane, static_cast<std::size_t>(Traffic::kProbe) + 1> by_traffic_;
   Lane waiting_;
   Lane streams_{.limit = SIZE_MAX};

@@ -44,6 +44,7 @@ class Connector {
   const Options& options_;
   std::shared_ptr<const tls::Context> tls_;
   health::Dialer dialer_;
+  std::string last_address_;  // tried first, so that a name with several addresses stays with one agent
 };
 
 }  // namespace discovery::remote

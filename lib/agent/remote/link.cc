@@ -214,7 +214,9 @@ void Link::arm_pulse(Duration delay) {
   pulse_timer_->start(delay, [this] { on_pulse_time(); });
 }
 
+/// A sign of life says nothing about the watches that remain at another agent, so those are ended.
 void Link::on_pulse_time() {
+  connections_.end_stranded();
   if (pulse_) return;
   const Duration silent = env_.clock().monotonic() - heard_at_;
   if (state_ == State::kUp && silent < options_.limits.pulse)
@@ -238,6 +240,7 @@ void Link::on_pulse(const Ending& ending) {
   tracker_.note({});
   if (state_ != State::kUp) return come_up();
   if (watched()) arm_pulse(options_.limits.pulse + env_.random().below(options_.limits.pulse / 4));
+  connections_.end_stranded();
 }
 
 }  // namespace discovery::remote

@@ -102,7 +102,8 @@ void Question::await_first_read() {
 
 void Question::ask() {
   timer_->cancel();
-  if (ticket_ && wait_index_ > 0) parked_ = {std::move(ticket_), request_, wait_index_, asked_at_, wait_};
+  if (ticket_ && wait_index_ > 0)
+    parked_ = {std::move(ticket_), request_, wait_index_, digest_, asked_at_, wait_};
   ticket_.reset();
   if (first_reads_.is_due() && latest_ && latest_->meta.live) await_first_read();
   first_reads_.begin();
@@ -119,7 +120,8 @@ void Question::ask() {
   subscription_.reset();
   phase_ = Phase::kAsking;
   const bool waits = wait_index_ > 0;
-  if (waits && resume_parked()) return;
+  is_resumed_ = waits && resume_parked();
+  if (is_resumed_) return;
   wait_ = !waits ? Duration::zero() : world_.link.connections().crowded() ? Limits::kTurn : limits().wait;
   if (waits && latest_) wait_ = model::wait_after(latest_->meta, wait_);
   read.min_index = wait_index_;
@@ -142,7 +144,8 @@ void Question::ask() {
 
 bool Question::resume_parked() {
   std::optional<Parked> parked = std::exchange(parked_, std::nullopt);
-  if (!parked || parked->wait_index != wait_index_) return false;
+  // An index can rise without a change that would end the query.
+  if (!parked || parked->wait_index > wait_index_ || parked->digest != digest_) return false;
   ticket_ = std::move(parked->ticket);
   request_ = parked->request;
   asked_at_ = parked->asked_at;
@@ -227,6 +230,10 @@ void Question::on_ending(Ending ending) {
   head.has_index = head.has_index && can_wait(*query_);
   const bool is_answer = response.status == 404 && may_be_missing(*query_);
   if (const Status failure = failure_of(response, false); !failure.ok() && !is_answer) return fail(failure);
+  if (is_resumed_ && head.meta.index < shown_index()) {
+    wait_index_ = 0;  // a new read tells a delayed answer from a restore
+    return ask();
+  }
   if (const Status outdated = model::check_current(head.meta, shown_index()); !outdated.ok())
     return fail(outdated);
   phase_ = Phase::kDecoding;

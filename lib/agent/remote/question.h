@@ -85,6 +85,7 @@ class Question final : private Link::Observer, private Subscription::Observer {
     std::unique_ptr<Link::Ticket> ticket;
     std::uint64_t request;
     Index wait_index;
+    std::optional<std::size_t> digest;
     Duration asked_at;
     Duration wait;
   };
@@ -148,6 +149,7 @@ class Question final : private Link::Observer, private Subscription::Observer {
   std::uint64_t request_ = 0;  // numbers the requests; that of ticket_
   std::uint64_t requests_ = 0;
   std::optional<Parked> parked_;
+  bool is_resumed_ = false;  // ticket_ was parked, so it is older than the last read
   std::unique_ptr<Subscription> subscription_;
   std::optional<Duration> declined_at_;  // by the stream
   std::unique_ptr<env::Timer> timer_;

@@ -92,10 +92,13 @@ void Connections::Sending::dial() {
 
 void Connections::Sending::on_connected(Result<std::unique_ptr<env::Stream>> stream) {
   if (!stream.ok()) return on_unreachable(stream.status());
-  if (pool_.current_ != url_) {
-    pool_.current_ = url_;
-    pool_.disconnect();
-  }
+  const env::Endpoint& peer = (*stream)->remote();
+  const bool moves = pool_.current_ != url_ || (!pool_.peer_.address.empty() && pool_.peer_ != peer);
+  if (moves && request_.traffic == Traffic::kSpare)
+    return fail({Code::kUnavailable, "another agent has answered"});
+  pool_.current_ = url_;
+  pool_.peer_ = peer;
+  if (moves) pool_.disconnect();
   connection_ = std::make_unique<http1::ClientConnection>(pool_.env_, *std::move(stream), &pool_.buffers_);
   reused_ = false;
   ask();

@@ -24,7 +24,8 @@ class Connections::Sending final : public Ticket {
   bool sent() const noexcept override { return sent_; }
   /// Whether it awaits the response of an agent that is no longer in use, and may be sent again.
   bool is_stranded() const noexcept {
-    return connection_ && url_ != pool_.current_ &&
+    return connection_ &&
+           (url_ != pool_.current_ || (connection_->open() && connection_->remote() != pool_.peer_)) &&
            (request_.traffic != Traffic::kRegistration || request_.message.method == "GET");
   }
   Duration began() const noexcept { return began_; }

@@ -44,8 +44,12 @@ class Dialer::Finding final : public Attempt {
 
 class Dialer::Dialing final : public Attempt {
  public:
-  Dialing(Dialer& dialer, std::uint16_t port, Duration timeout, Done done)
-      : env_(dialer.env_), port_(port), deadline_(now() + timeout), done_(std::move(done)) {}
+  Dialing(Dialer& dialer, std::uint16_t port, Duration timeout, Done done, std::string preferred)
+      : env_(dialer.env_),
+        port_(port),
+        preferred_(std::move(preferred)),
+        deadline_(now() + timeout),
+        done_(std::move(done)) {}
 
   void start(Dialer& dialer, const std::string& host, Refused* refused) {
     finding_ = dialer.find(
@@ -63,6 +67,7 @@ class Dialer::Dialing final : public Attempt {
                         "dial tcp: " + std::string(addresses.status().message())));
     }
     addresses_ = *addresses;
+    std::ranges::rotate(addresses_, std::ranges::find(addresses_, preferred_));
     next_address();
   }
 
@@ -90,6 +95,7 @@ class Dialer::Dialing final : public Attempt {
 
   env::Env& env_;
   const std::uint16_t port_;
+  const std::string preferred_;
   const Duration deadline_;
   Done done_;
   std::unique_ptr<Attempt> finding_;
@@ -100,8 +106,8 @@ class Dialer::Dialing final : public Attempt {
 };
 
 std::unique_ptr<Dialer::Attempt> Dialer::dial(const std::string& host, std::uint16_t port, Duration timeout,
-                                              Done done, Refused* refused) {
-  auto dialing = std::make_unique<Dialing>(*this, port, timeout, std::move(done));
+                                              Done done, Refused* refused, std::string preferred) {
+  auto dialing = std::make_unique<Dialing>(*this, port, timeout, std::move(done), std::move(preferred));
   dialing->start(*this, host, refused);
   return dialing;
 }

@@ -49,9 +49,10 @@ class Dialer {
 
   /// Tries the addresses of `host` one after another, all within `timeout`. Errors are kUnavailable and
   /// kDeadlineExceeded, with the text that Go has for them ("dial tcp 127.0.0.1:1: connect: connection
-  /// refused"). For `refused`, see find().
+  /// refused"). For `refused`, see find(). `preferred` is tried first if it is among the addresses.
   [[nodiscard]] std::unique_ptr<Attempt> dial(const std::string& host, std::uint16_t port, Duration timeout,
-                                              Done done, Refused* refused = nullptr);
+                                              Done done, Refused* refused = nullptr,
+                                              std::string preferred = {});
 
   /// Finds the addresses of `host`, at least one. What needs no lookup is handed to `found` inside this call,
   /// which returns null then. Errors have the texts of Go ("lookup db: no such host").

@@ -125,6 +125,8 @@ class ClientConnection {
 
   /// Whether it may carry another exchange once this one is over.
   bool open() const noexcept { return stream_ != nullptr; }
+  /// REQUIRES: open().
+  const env::Endpoint& remote() const { return stream_->remote(); }
   /// Whether any byte has come of the answer to the latest request.
   bool heard() const noexcept { return heard_; }
   /// Says what to do when the server closes the connection while nothing is under way.

@@ -55,6 +55,9 @@ using Emit = std::function<void(const Result<Snapshot<T>>&)>;
 class Follower {
  public:
   virtual ~Follower() = default;
+  /// Calls `then` once, at once if possible, when changes after the first snapshot begin to arrive. Call it
+  /// right after the creation. `then` must not destroy the follower.
+  virtual void when_following(UniqueFunction<void()> then) { then(); }
 };
 using FollowerPtr = std::unique_ptr<Follower>;
 

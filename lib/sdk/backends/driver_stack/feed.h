@@ -63,6 +63,11 @@ class Feed {
   Feed(const Feed&) = delete;
   Feed& operator=(const Feed&) = delete;
 
+  /// See Follower::when_following().
+  void when_following(UniqueFunction<void()> then) {
+    if (follower_) follower_->when_following(std::move(then));
+  }
+
   /// Passes the current state to `receive`.
   template <class Receive>
   void replay(Receive receive) const {

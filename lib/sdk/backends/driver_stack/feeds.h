@@ -29,7 +29,8 @@ inline bool same_value(const std::optional<Leader>& a, const std::optional<Leade
 ///
 /// A new watch starts on a feed that is created after it, so its first live view does not predate it. At most
 /// one feed of a question waits for its first live view. Whenever two feeds of a question agree, the one that
-/// has read further takes over the watchers of the other. Open watches thus never wait for a new one.
+/// has read further takes over the watchers of the other, but not before it receives changes if the other
+/// does. Open watches thus never wait for a new one.
 ///
 /// Threads: the loop's. A callback must not end a watch.
 template <class T>
@@ -74,6 +75,7 @@ class Feeds {
   struct Source {
     std::unique_ptr<Feed<T>> feed;
     bool was_live = false;
+    bool is_following = false;
   };
 
   struct Question {
@@ -135,6 +137,10 @@ class Feeds {
     source.feed = std::make_unique<Feed<T>>(
         context_, question.name, question.follow, std::move(known),
         [this, &question, &source](const Event& event) { on_event(question, source, event); });
+    source.feed->when_following([this, &question, &source] {
+      source.is_following = true;
+      update_soon(question);
+    });
     return &source;
   }
 
@@ -186,13 +192,14 @@ class Feeds {
     auto& sources = question.sources;
     for (auto older = sources.begin(); older != sources.end();) {
       const auto newer = std::find_if(std::next(older), sources.end(), [&](const Source& source) {
-        return &source != question.starting && agree(*older->feed, *source.feed);
+        return &source != question.starting && agree(*older->feed, *source.feed) &&
+               (source.is_following || !older->is_following || !is_ahead(source, *older));
       });
       if (newer == sources.end()) {
         ++older;
         continue;
       }
-      const bool keeps_newer = newer->feed->live_view()->meta.index > older->feed->live_view()->meta.index;
+      const bool keeps_newer = is_ahead(*newer, *older);
       Source& kept = keeps_newer ? *newer : *older;
       Source& dropped = keeps_newer ? *older : *newer;
       kept.feed->succeed(*dropped.feed, older->feed->live_view()->value);
@@ -201,6 +208,10 @@ class Feeds {
       }
       keeps_newer ? void(older = sources.erase(older)) : void(sources.erase(newer));
     }
+  }
+
+  static bool is_ahead(const Source& a, const Source& b) {
+    return a.feed->live_view()->meta.index > b.feed->live_view()->meta.index;
   }
 
   static bool agree(const Feed<T>& a, const Feed<T>& b) {

@@ -21,6 +21,8 @@ class ConfigMapFollower final : public Follower, private RecordObserver<Message>
         table_(host.env, std::move(emit)),
         informer_(client, std::move(maps), reading, *this) {}
 
+  void when_following(UniqueFunction<void()> then) override { informer_.when_following(std::move(then)); }
+
  private:
   void on_listing() override {
     table_.clear();

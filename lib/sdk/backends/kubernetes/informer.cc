@@ -98,7 +98,8 @@ void Informer::watch() {
        .what = what("watching"),
        .timeout = std::chrono::seconds(seconds) + kWatchMargin,
        .on_body = [this](std::string_view bytes) { return on_events(bytes); },
-       .on_accepted = throttled_for_ > Duration::zero() ? [this] { on_resumed(); } : std::function<void()>(),
+       .on_accepted = throttled_for_ > Duration::zero() || on_following_ ? [this] { on_accepted(); }
+                                                                         : std::function<void()>(),
        .may_be_forbidden = collection_.may_be_forbidden},
       [this](const Result<std::string>& body) { on_watch_ended(body.status()); });
 }
@@ -153,7 +154,8 @@ void Informer::resume_later(const Status& cause) {
   if (throttled_for_ > kUnnoticedThrottling) observer_.on_error(cause);
 }
 
-void Informer::on_resumed() {
+void Informer::on_accepted() {
+  if (on_following_) std::exchange(on_following_, nullptr)();
   throttling_.note_success();
   if (std::exchange(throttled_for_, {}) > kUnnoticedThrottling) observer_.on_commit(version_);
 }

@@ -33,6 +33,8 @@ class Informer {
 
   /// Starts again with a listing. Not inside a call to the observer.
   void list();
+  /// See Follower::when_following().
+  void when_following(UniqueFunction<void()> then) { on_following_ = std::move(then); }
 
  private:
   void read_page(std::string_view token);
@@ -43,7 +45,7 @@ class Informer {
   Status on_event(std::string_view bytes);
   void on_watch_ended(const Status& result);
   void resume_later(const Status& cause);
-  void on_resumed();
+  void on_accepted();
   std::string what(const char* verb) const;
 
   ApiClient& client_;
@@ -58,6 +60,7 @@ class Informer {
   Duration event_pause_{};    // what an ERROR event has asked for
   Duration throttled_for_{};  // since the last watch that was accepted
   base::RetryState throttling_;
+  UniqueFunction<void()> on_following_;
   const std::unique_ptr<env::Timer> resumption_;
   Resync resync_;
   FollowerPtr request_;

@@ -40,6 +40,8 @@ class SliceFollower final : public Follower, private RecordObserver<Message> {
         table_(host, query, std::move(emit), merge_endpoints),
         informer_(client, slices_of(target_.name_space, target_.service), reading, *this) {}
 
+  void when_following(UniqueFunction<void()> then) override { informer_.when_following(std::move(then)); }
+
  private:
   enum class Use : std::uint8_t { kUndecided, kNormal, kLastResort, kLacksPort };
   struct Slice {

@@ -47,6 +47,8 @@ class LeaseLocks::Observation final : private RecordObserver<Message> {
     if (!std::exchange(is_reading_, true)) informer_.list();
   }
 
+  void when_following(UniqueFunction<void()> then) { informer_.when_following(std::move(then)); }
+
   bool is_current() const noexcept { return is_current_; }
   /// Nothing if the Lease does not exist.
   const std::optional<LeaseRecord>& record() const noexcept { return record_; }
@@ -108,6 +110,8 @@ class LeaseLocks::LeaderFollower final : public Follower {
           state_.commit(lease_.index(),
                         lease_.record() && lease_.is_protected() ? lease_.record()->leader() : std::nullopt);
         }) {}
+
+  void when_following(UniqueFunction<void()> then) override { lease_.when_following(std::move(then)); }
 
  private:
   LeaderState state_;
