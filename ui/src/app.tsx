@@ -128,7 +128,7 @@ class App extends View<{}, { help: boolean; menu: boolean }> {
           Skip to content
         </a>
         <nav aria-label="Pages" class={this.state.menu ? "open" : ""}>
-          <a class="brand" href={to("overview")} aria-label="Discovery, overview">
+          <a class="brand" href={to("overview")} aria-label={place.datacenter + ", overview"}>
             <svg viewBox="0 0 24 24" aria-hidden="true">
               <circle cx="12" cy="12" r="3" />
               <path d="M12 3a9 9 0 0 1 9 9M12 21a9 9 0 0 1-9-9" />
