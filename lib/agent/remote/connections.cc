@@ -164,7 +164,7 @@ void Connections::trim_idle(Duration age) {
 }
 
 void Connections::keep(std::size_t url, std::unique_ptr<http1::ClientConnection> connection, bool urgent) {
-  if (url != current_ || connection->remote() != peer_) return;
+  if (url != current_ || connector_.is_other_peer(connection->remote())) return;
   if (urgent) {
     for (Idle& each : idle_) each.reserved = false;
   }
@@ -206,7 +206,13 @@ std::unique_ptr<Connections> Connections::to_url(std::size_t url) const {
   return std::make_unique<Connections>(env_, options_, std::vector{urls_.at(url)}, connector_.tls());
 }
 
+bool Connections::has_alternatives() const {
+  const ServerUrl& url = urls_.front();
+  return urls_.size() > 1 || (!url.host.empty() && !env::Endpoint::parse(url.host, url.port));
+}
+
 void Connections::try_next_url() {
+  connector_.avoid_peer();
   if (urls_.size() < 2) return;
   current_ = (current_ + 1) % urls_.size();
   disconnect();

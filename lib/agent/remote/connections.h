@@ -109,8 +109,12 @@ class Connections {
   /// Ends the watches, session renewals and reads of registrations that another URL or address than the
   /// current has yet to answer, so that their owners repeat them.
   void end_stranded();
-  /// The next URL's turn, if there are several.
+  /// The next URL's turn, if there are several, and the next address's.
   void try_next_url();
+  /// Whether there are several URLs, or a name that may have several addresses.
+  bool has_alternatives() const;
+  /// Says what to do when a new connection has gone to another agent than the previous one.
+  void on_moved(UniqueFunction<void()> moved) { moved_ = std::move(moved); }
   /// The position of the URL in use.
   std::size_t current_url() const noexcept { return current_; }
   /// Separate connections to one of the URLs, without failover.
@@ -183,7 +187,6 @@ class Connections {
   bool peer_keeps_alive_ = true;           // as of the last spare connection
   http1::BufferPool buffers_;
   std::size_t current_ = 0;  // the URL that was reached last
-  env::Endpoint peer_;       // where the last connection went
   std::array<Lane, static_cast<std::size_t>(Traffic::kProbe) + 1> by_traffic_;
   Lane waiting_;
   Lane streams_{.limit = SIZE_MAX};
@@ -191,6 +194,7 @@ class Connections {
   std::list<Idle> idle_;  // the latest used last
   std::list<Bound> bound_;
   UniqueFunction<void()> idle_closed_;
+  UniqueFunction<void()> moved_;
   std::unique_ptr<env::Timer> turns_;
   std::unique_ptr<env::Timer> trimmer_;        // null unless it is running
   std::list<std::unique_ptr<Ticket>> spares_;  // the probes in flight

@@ -9,7 +9,6 @@ std::unique_ptr<Connector::Attempt> Connector::connect(const ServerUrl& url, std
   auto attempt = std::make_unique<Attempt>();
   auto on_dialed = [this, &handshake = attempt->handshake, &url, protocols, timeout,
                     done = std::move(done)](Result<std::unique_ptr<env::Stream>> stream) mutable {
-    if (stream.ok()) last_address_ = (*stream)->remote().address;
     if (!stream.ok() || !url.tls) return done(std::move(stream));
     if (!tls_) return done(Status(Code::kUnavailable, "tls: TLS is not available"));
     const std::string& host = url.host.empty() ? url.authority : url.host;
@@ -19,7 +18,8 @@ std::unique_ptr<Connector::Attempt> Connector::connect(const ServerUrl& url, std
   if (url.host.empty()) {
     env_.connect({url.socket, 0}, timeout, attempt->lifetime.guard(std::move(on_dialed)));
   } else {
-    attempt->dial = dialer_.dial(url.host, url.port, timeout, std::move(on_dialed), nullptr, last_address_);
+    attempt->dial = dialer_.dial(url.host, url.port, timeout, std::move(on_dialed), nullptr,
+                                 {peer_.address, avoids_peer_});
   }
   return attempt;
 }

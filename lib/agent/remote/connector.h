@@ -34,6 +34,14 @@ class Connector {
   const std::shared_ptr<const tls::Context>& tls() const noexcept { return tls_; }
   void set_tls(std::shared_ptr<const tls::Context> tls) { tls_ = std::move(tls); }
 
+  /// The peer is the agent in use. A name's other addresses are tried after it, or first once it has failed.
+  void set_peer(const env::Endpoint& peer) {
+    peer_ = peer;
+    avoids_peer_ = false;
+  }
+  void avoid_peer() noexcept { avoids_peer_ = true; }
+  bool is_other_peer(const env::Endpoint& remote) const { return !peer_.address.empty() && remote != peer_; }
+
   /// Calls `done` from the loop. `timeout` applies to connecting, and again to the handshake, which offers
   /// `protocols` by ALPN. The URL and the protocols must outlive the attempt.
   [[nodiscard]] std::unique_ptr<Attempt> connect(const ServerUrl& url, std::string_view protocols,
@@ -44,7 +52,8 @@ class Connector {
   const Options& options_;
   std::shared_ptr<const tls::Context> tls_;
   health::Dialer dialer_;
-  std::string last_address_;  // tried first, so that a name with several addresses stays with one agent
+  env::Endpoint peer_;
+  bool avoids_peer_ = false;
 };
 
 }  // namespace discovery::remote

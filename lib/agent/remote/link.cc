@@ -51,6 +51,7 @@ Link::Link(env::Env& env, const Options& options, std::vector<ServerUrl> urls,
       tracker_(base::StateTracker::connection(options.observer, url_list(options))),
       pulse_timer_(env.make_timer()) {
   connections_.on_idle_closed([this] { suspect(); });  // it may have been started anew
+  connections_.on_moved([this] { env_.post(lifetime_.guard([this] { follow_calls(); })); });
 }
 
 Link::~Link() {
@@ -160,7 +161,7 @@ void Link::note(const Status& failure, bool sent) {
   const Code code = failure.code();
   if (code != Code::kUnavailable && code != Code::kDeadlineExceeded) return;
   // Without a watch, nothing else would move the calls away from an agent that hangs.
-  if (code == Code::kDeadlineExceeded && !watched() && options_.urls.size() > 1 && !pulse_)
+  if (code == Code::kDeadlineExceeded && !watched() && connections_.has_alternatives() && !pulse_)
     return send_pulse();
   // A caller's impatience proves nothing, nor does one connection of several.
   if (sent || code == Code::kDeadlineExceeded || connections_.waiting() > 0) return suspect();
@@ -178,6 +179,12 @@ void Link::move_to(std::size_t url) {
   go_down({Code::kUnavailable, "the server is not ready; moving to another one"});
   connections_.end_stranded();
   if (!pulse_) send_pulse();
+}
+
+/// Signs of life now come from another agent, so nothing would notice a failure of the previous one.
+void Link::follow_calls() {
+  connections_.end_stranded();
+  if (state_ == State::kUp) tell([](Observer& observer) { observer.on_up(); });
 }
 
 void Link::come_up() {
@@ -214,9 +221,7 @@ void Link::arm_pulse(Duration delay) {
   pulse_timer_->start(delay, [this] { on_pulse_time(); });
 }
 
-/// A sign of life says nothing about the watches that remain at another agent, so those are ended.
 void Link::on_pulse_time() {
-  connections_.end_stranded();
   if (pulse_) return;
   const Duration silent = env_.clock().monotonic() - heard_at_;
   if (state_ == State::kUp && silent < options_.limits.pulse)
@@ -240,7 +245,6 @@ void Link::on_pulse(const Ending& ending) {
   tracker_.note({});
   if (state_ != State::kUp) return come_up();
   if (watched()) arm_pulse(options_.limits.pulse + env_.random().below(options_.limits.pulse / 4));
-  connections_.end_stranded();
 }
 
 }  // namespace discovery::remote

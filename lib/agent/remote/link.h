@@ -87,6 +87,7 @@ class Link {
 
   void note(const Status& failure, bool sent);
   void move_to(std::size_t url);
+  void follow_calls();
   void come_up();
   void go_down(const Status& why);
   void arm_pulse(Duration delay);

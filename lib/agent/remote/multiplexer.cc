@@ -90,7 +90,7 @@ void Multiplexer::connect(const ServerUrl& url) {
 }
 
 void Multiplexer::on_connected(Result<std::unique_ptr<env::Stream>> stream) {
-  if (!stream.ok()) return end_attempt(kReconnectPause);
+  if (!stream.ok() || connector_.is_other_peer((*stream)->remote())) return end_attempt(kReconnectPause);
   if (url_->tls && tls::negotiated_protocol(**stream) != http2::kProtocol) return on_rejected();
   auto opened = http2::ClientConnection::open(env_, *std::move(stream),
                                               {.max_body_bytes = limits_.max_answer_bytes,

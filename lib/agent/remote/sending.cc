@@ -93,12 +93,13 @@ void Connections::Sending::dial() {
 void Connections::Sending::on_connected(Result<std::unique_ptr<env::Stream>> stream) {
   if (!stream.ok()) return on_unreachable(stream.status());
   const env::Endpoint& peer = (*stream)->remote();
-  const bool moves = pool_.current_ != url_ || (!pool_.peer_.address.empty() && pool_.peer_ != peer);
+  const bool moves = pool_.current_ != url_ || pool_.connector_.is_other_peer(peer);
   if (moves && request_.traffic == Traffic::kSpare)
     return fail({Code::kUnavailable, "another agent has answered"});
   pool_.current_ = url_;
-  pool_.peer_ = peer;
+  pool_.connector_.set_peer(peer);
   if (moves) pool_.disconnect();
+  if (moves && pool_.moved_) pool_.moved_();
   connection_ = std::make_unique<http1::ClientConnection>(pool_.env_, *std::move(stream), &pool_.buffers_);
   reused_ = false;
   ask();
@@ -106,6 +107,7 @@ void Connections::Sending::on_connected(Result<std::unique_ptr<env::Stream>> str
 
 void Connections::Sending::on_unreachable(const Status& why) {
   if (extra_) return give_way();
+  if (request_.traffic != Traffic::kSpare) pool_.connector_.avoid_peer();
   if (failure_.ok()) failure_ = {Code::kUnavailable, url().text + ": " + std::string(why.message())};
   if (tried_ >= pool_.urls_.size() || request_.traffic == Traffic::kSpare) return fail(failure_);
   url_ = (url_ + 1) % pool_.urls_.size();
@@ -132,8 +134,9 @@ void Connections::Sending::ask_on_bound() {
   auto& all = pool_.bound_;
   all.remove_if([](const Bound& each) { return !each.busy && !each.connection->open(); });
   url_ = pool_.current_;
-  const auto bound =
-      std::find_if(all.begin(), all.end(), [&](const Bound& each) { return !each.busy && each.url == url_; });
+  const auto bound = std::find_if(all.begin(), all.end(), [&](const Bound& each) {
+    return !each.busy && each.url == url_ && !pool_.connector_.is_other_peer(each.connection->remote());
+  });
   if (bound == all.end() || tried_++ >= all.size()) return dial_first();
   if (Status status = encode(bound->request); !status.ok()) return fail(status);
   bound->busy = sent_ = true;
@@ -184,6 +187,9 @@ void Connections::Sending::on_response(Result<http1::ClientResponse> response) {
     return on_unreachable(
         {Code::kUnavailable, "the client certificate was refused: " + response.status().message()});
   }
+  if (code == Code::kUnavailable && !reused_ && !heard && !extra_ && !request_.waits &&
+      request_.traffic != Traffic::kSpare)
+    pool_.connector_.avoid_peer();  // it accepts connections only to close them
   // A kept connection may have been closed long ago; that says nothing of the agent.
   if (code == Code::kUnavailable && std::exchange(reused_, false) && !heard && request_.repeatable) {
     return dial_first();

@@ -25,7 +25,8 @@ class Connections::Sending final : public Ticket {
   /// Whether it awaits the response of an agent that is no longer in use, and may be sent again.
   bool is_stranded() const noexcept {
     return connection_ &&
-           (url_ != pool_.current_ || (connection_->open() && connection_->remote() != pool_.peer_)) &&
+           (url_ != pool_.current_ ||
+            (connection_->open() && pool_.connector_.is_other_peer(connection_->remote()))) &&
            (request_.traffic != Traffic::kRegistration || request_.message.method == "GET");
   }
   Duration began() const noexcept { return began_; }

@@ -44,10 +44,10 @@ class Dialer::Finding final : public Attempt {
 
 class Dialer::Dialing final : public Attempt {
  public:
-  Dialing(Dialer& dialer, std::uint16_t port, Duration timeout, Done done, std::string preferred)
+  Dialing(Dialer& dialer, std::uint16_t port, Duration timeout, Done done, Preference preference)
       : env_(dialer.env_),
         port_(port),
-        preferred_(std::move(preferred)),
+        preference_(std::move(preference)),
         deadline_(now() + timeout),
         done_(std::move(done)) {}
 
@@ -67,7 +67,8 @@ class Dialer::Dialing final : public Attempt {
                         "dial tcp: " + std::string(addresses.status().message())));
     }
     addresses_ = *addresses;
-    std::ranges::rotate(addresses_, std::ranges::find(addresses_, preferred_));
+    if (const auto named = std::ranges::find(addresses_, preference_.address); named != addresses_.end())
+      std::ranges::rotate(addresses_, preference_.is_avoided ? std::next(named) : named);
     next_address();
   }
 
@@ -95,7 +96,7 @@ class Dialer::Dialing final : public Attempt {
 
   env::Env& env_;
   const std::uint16_t port_;
-  const std::string preferred_;
+  const Preference preference_;
   const Duration deadline_;
   Done done_;
   std::unique_ptr<Attempt> finding_;
@@ -106,8 +107,8 @@ class Dialer::Dialing final : public Attempt {
 };
 
 std::unique_ptr<Dialer::Attempt> Dialer::dial(const std::string& host, std::uint16_t port, Duration timeout,
-                                              Done done, Refused* refused, std::string preferred) {
-  auto dialing = std::make_unique<Dialing>(*this, port, timeout, std::move(done), std::move(preferred));
+                                              Done done, Refused* refused, Preference preference) {
+  auto dialing = std::make_unique<Dialing>(*this, port, timeout, std::move(done), std::move(preference));
   dialing->start(*this, host, refused);
   return dialing;
 }

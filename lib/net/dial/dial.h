@@ -22,6 +22,12 @@ namespace discovery::health {
 /// How many of a host's addresses are outside a Dialer's networks.
 enum class Refused : std::uint8_t { kNone, kSome, kAll };
 
+/// Moves one of a name's addresses to the front, or to the back.
+struct Preference {
+  std::string address{};
+  bool is_avoided = false;
+};
+
 /// Connects to hosts by name or address, for all checks of one agent. The addresses of a name are kept for
 /// kNameLifetime, so that many checks of one host cost one lookup.
 ///
@@ -49,10 +55,10 @@ class Dialer {
 
   /// Tries the addresses of `host` one after another, all within `timeout`. Errors are kUnavailable and
   /// kDeadlineExceeded, with the text that Go has for them ("dial tcp 127.0.0.1:1: connect: connection
-  /// refused"). For `refused`, see find(). `preferred` is tried first if it is among the addresses.
+  /// refused"). For `refused`, see find().
   [[nodiscard]] std::unique_ptr<Attempt> dial(const std::string& host, std::uint16_t port, Duration timeout,
                                               Done done, Refused* refused = nullptr,
-                                              std::string preferred = {});
+                                              Preference preference = {});
 
   /// Finds the addresses of `host`, at least one. What needs no lookup is handed to `found` inside this call,
   /// which returns null then. Errors have the texts of Go ("lookup db: no such host").

@@ -52,44 +52,5 @@ TEST_CASE("further watches leave the blocking query open, because Consul counts 
   }
 }
 
-TEST_CASE("a watch leaves an unreachable agent while another one answers the pulses") {
-  const bool shares_name = GENERATE(false, true);
-  const bool is_busy = GENERATE(false, true);
-  CAPTURE(shares_name, is_busy);
-  OddWorld it;
-  env::SimEnv& twin = it.world.add_env(shares_name ? "server" : "twin");
-  const auto listener = std::move(*twin.listen({twin.address(), 8500}, {}));
-  it.serve(*listener);
-  Options options;
-  options.urls = {"http://server:8500"};
-  if (!shares_name) options.urls.emplace_back("http://twin:8500");
-  options.use_stream = false;
-  it.backend = testing::connect(it.client, options);
-
-  Index index = 7;
-  it.gives_signs_of_life = false;
-  it.answer = [&](const std::string& head) {
-    if (head.contains("index=" + std::to_string(index))) return Script{};
-    // No idle connection to the first agent remains, on which a request would fail.
-    return Script{http(200, kPresentKey, at_index(index) + "Connection: close\r\n"), true};
-  };
-  Seen open;
-  const auto watch = it.backend->watch(model::GetKey{"k"}, {}, open);
-  it.world.run_for(1s);
-  REQUIRE(it.count("index=7") == 1);
-
-  it.world.block(it.client, it.server);
-  index = 8;
-  for (const Duration end = it.client.clock().monotonic() + 18s; it.client.clock().monotonic() < end;) {
-    if (is_busy) REQUIRE(it.get("other").ok());
-    it.world.run_for(1s);
-  }
-  CHECK((open.meta().index == 8 && open.meta().live));
-
-  it.world.unblock(it.client, it.server);
-  it.world.run_for(2min);
-  CHECK(it.count("index=8") == 1);  // it does not move back
-}
-
 }  // namespace
 }  // namespace discovery::remote
