@@ -40,4 +40,8 @@ function(discovery_add_c_dll) # OBJECTS...
                                                    $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
   target_link_libraries(discovery-c PRIVATE ${DISCOVERY_CLIENT_DEPENDENCIES})
   target_link_options(discovery-c PRIVATE -static)
+  if(CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16)
+    # In C++23, type_info::operator== is inline, but the static libstdc++ has it too (GCC bug 110572).
+    target_link_options(discovery-c PRIVATE LINKER:--allow-multiple-definition)
+  endif()
 endfunction()

@@ -8,6 +8,7 @@
 /// The specialisation must precede Asio's other headers; cmake/DiscoveryIsolation.cmake includes it first.
 
 #include <atomic>
+#include <exception>  // Asio 1.22 uses it without including it
 
 #include <asio/detail/call_stack.hpp>
 

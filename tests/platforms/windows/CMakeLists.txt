@@ -12,7 +12,7 @@ find_package(OpenSSL REQUIRED)
 include_directories("${root}" "${root}/include")
 include_directories(SYSTEM "${DISCOVERY_HEADER_asio_hpp}")
 add_compile_options(-Wall -Wextra -Werror -Wa,-mbig-obj)
-add_link_options(-static -s)
+add_link_options(-static -s LINKER:--allow-multiple-definition) # the latter for GCC bug 110572
 
 foreach(order before after)
   file(GLOB headers CONFIGURE_DEPENDS RELATIVE "${root}/include" "${root}/include/discovery/*.h" "${root}/include/discovery/*/*.h")
