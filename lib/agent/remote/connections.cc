@@ -34,7 +34,9 @@ Connections::Connections(env::Env& env, const Options& options, std::vector<Serv
       options_(options),
       urls_(std::move(urls)),
       connector_(env, options, std::move(tls)),
-      multiplexer_(env, options.limits, connector_, [this] { begin_next(program()); }),
+      multiplexer_(
+          env, options.limits, connector_, [this] { begin_next(program()); },
+          [this](const env::Endpoint& peer) { use(current_, peer); }),
       waiting_{.limit = options.limits.max_waiting},
       turns_(env.make_timer()) {
   for (Lane& each : by_traffic_) each.limit = options.limits.max_connections;
@@ -134,6 +136,14 @@ void Connections::begin_next(Lane& lane) {
   while (lane.active.size() + spares_.size() < wanted && (spare_latency_ || spares_.empty())) open_spare();
 }
 
+void Connections::use(std::size_t url, const env::Endpoint& peer) {
+  const bool moves = std::exchange(current_, url) != url || connector_.is_other_peer(peer);
+  connector_.set_peer(peer);
+  if (!moves) return;
+  disconnect();
+  if (moved_) moved_();
+}
+
 void Connections::disconnect() {
   spares_.clear();
   idle_.clear();
@@ -212,7 +222,6 @@ bool Connections::has_alternatives() const {
 }
 
 void Connections::try_next_url() {
-  connector_.avoid_peer();
   if (urls_.size() < 2) return;
   current_ = (current_ + 1) % urls_.size();
   disconnect();

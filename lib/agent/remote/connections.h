@@ -109,7 +109,9 @@ class Connections {
   /// Ends the watches, session renewals and reads of registrations that another URL or address than the
   /// current has yet to answer, so that their owners repeat them.
   void end_stranded();
-  /// The next URL's turn, if there are several, and the next address's.
+  /// Leaves the connections to the agent in use, except those with a request.
+  void disconnect();
+  /// The next URL's turn, if there are several.
   void try_next_url();
   /// Whether there are several URLs, or a name that may have several addresses.
   bool has_alternatives() const;
@@ -163,8 +165,8 @@ class Connections {
   /// Whether calls beyond Lane::limit may have caused a refusal that has just arrived.
   bool explains_refusal();
   void note_refusal();
-  /// Leaves the connections to the agent in use, except those with a request.
-  void disconnect();
+  /// A new connection has reached this agent.
+  void use(std::size_t url, const env::Endpoint& peer);
   static void interrupt(std::initializer_list<const Lane*> lanes, const Status& why, bool only_stranded);
   void log_crowding();
   void begin_next(Lane& lane);

@@ -34,7 +34,8 @@ class Connector {
   const std::shared_ptr<const tls::Context>& tls() const noexcept { return tls_; }
   void set_tls(std::shared_ptr<const tls::Context> tls) { tls_ = std::move(tls); }
 
-  /// The peer is the agent in use. A name's other addresses are tried after it, or first once it has failed.
+  /// The peer is the agent in use. A name's other addresses are tried after it, or first once it has
+  /// accepted a probe's connection without answering.
   void set_peer(const env::Endpoint& peer) {
     peer_ = peer;
     avoids_peer_ = false;

@@ -160,9 +160,8 @@ void Link::note(const Status& failure, bool sent) {
   }
   const Code code = failure.code();
   if (code != Code::kUnavailable && code != Code::kDeadlineExceeded) return;
-  // Without a watch, nothing else would move the calls away from an agent that hangs.
-  if (code == Code::kDeadlineExceeded && !watched() && connections_.has_alternatives() && !pulse_)
-    return send_pulse();
+  // Without a watch, nothing else would move the calls away from an agent that does not answer.
+  if (!watched() && connections_.has_alternatives() && !pulse_) send_pulse();
   // A caller's impatience proves nothing, nor does one connection of several.
   if (sent || code == Code::kDeadlineExceeded || connections_.waiting() > 0) return suspect();
   go_down(failure);
@@ -183,6 +182,7 @@ void Link::move_to(std::size_t url) {
 
 /// Signs of life now come from another agent, so nothing would notice a failure of the previous one.
 void Link::follow_calls() {
+  if (pulse_) send_pulse();  // it may be waiting for the previous one
   connections_.end_stranded();
   if (state_ == State::kUp) tell([](Observer& observer) { observer.on_up(); });
 }
@@ -237,6 +237,8 @@ void Link::send_pulse() {
 void Link::on_pulse(const Ending& ending) {
   pulse_.reset();
   if (!ending.response.ok()) {
+    // Nothing would notice a recovery, and the next call tries another address in any case.
+    if (!watched() && options_.urls.size() == 1) return connections_.disconnect();
     connections_.try_next_url();
     return go_down({Code::kUnavailable, ending.response.status().message()});
   }

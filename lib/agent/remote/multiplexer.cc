@@ -64,11 +64,13 @@ Multiplexer::Stream::~Stream() {
 }
 
 Multiplexer::Multiplexer(env::Env& env, const Limits& limits, Connector& connector,
-                         std::function<void()> on_change)
+                         std::function<void()> on_change,
+                         std::function<void(const env::Endpoint&)> on_other_peer)
     : env_(env),
       limits_(limits),
       connector_(connector),
       on_change_(std::move(on_change)),
+      on_other_peer_(std::move(on_other_peer)),
       timer_(env.make_timer()) {}
 
 bool Multiplexer::can_carry(const http1::ClientRequest& request) {
@@ -90,7 +92,11 @@ void Multiplexer::connect(const ServerUrl& url) {
 }
 
 void Multiplexer::on_connected(Result<std::unique_ptr<env::Stream>> stream) {
-  if (!stream.ok() || connector_.is_other_peer((*stream)->remote())) return end_attempt(kReconnectPause);
+  if (!stream.ok()) return end_attempt(kReconnectPause);
+  if (connector_.is_other_peer((*stream)->remote())) {
+    on_other_peer_((*stream)->remote());
+    return end_attempt(kReconnectPause);
+  }
   if (url_->tls && tls::negotiated_protocol(**stream) != http2::kProtocol) return on_rejected();
   auto opened = http2::ClientConnection::open(env_, *std::move(stream),
                                               {.max_body_bytes = limits_.max_answer_bytes,

@@ -36,7 +36,9 @@ class Multiplexer {
   };
 
   /// `on_change` is called from the loop when an attempt to connect has ended, or another may begin.
-  Multiplexer(env::Env& env, const Limits& limits, Connector& connector, std::function<void()> on_change);
+  /// `on_other_peer` gets the address that an attempt has reached instead of the agent in use.
+  Multiplexer(env::Env& env, const Limits& limits, Connector& connector, std::function<void()> on_change,
+              std::function<void(const env::Endpoint&)> on_other_peer);
 
   /// Whether a request is valid in HTTP/2, and too small to delay others.
   static bool can_carry(const http1::ClientRequest& request);
@@ -63,6 +65,7 @@ class Multiplexer {
   const Limits& limits_;
   Connector& connector_;
   const std::function<void()> on_change_;
+  const std::function<void(const env::Endpoint&)> on_other_peer_;
   const std::unique_ptr<env::Timer> timer_;
   const ServerUrl* url_ = nullptr;
   bool may_connect_ = true;

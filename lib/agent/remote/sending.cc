@@ -93,13 +93,9 @@ void Connections::Sending::dial() {
 void Connections::Sending::on_connected(Result<std::unique_ptr<env::Stream>> stream) {
   if (!stream.ok()) return on_unreachable(stream.status());
   const env::Endpoint& peer = (*stream)->remote();
-  const bool moves = pool_.current_ != url_ || pool_.connector_.is_other_peer(peer);
-  if (moves && request_.traffic == Traffic::kSpare)
+  if (request_.traffic == Traffic::kSpare && pool_.connector_.is_other_peer(peer))
     return fail({Code::kUnavailable, "another agent has answered"});
-  pool_.current_ = url_;
-  pool_.connector_.set_peer(peer);
-  if (moves) pool_.disconnect();
-  if (moves && pool_.moved_) pool_.moved_();
+  pool_.use(url_, peer);
   connection_ = std::make_unique<http1::ClientConnection>(pool_.env_, *std::move(stream), &pool_.buffers_);
   reused_ = false;
   ask();
@@ -107,7 +103,7 @@ void Connections::Sending::on_connected(Result<std::unique_ptr<env::Stream>> str
 
 void Connections::Sending::on_unreachable(const Status& why) {
   if (extra_) return give_way();
-  if (request_.traffic != Traffic::kSpare) pool_.connector_.avoid_peer();
+  if (request_.traffic == Traffic::kProbe && attempt_->handshake) pool_.connector_.avoid_peer();
   if (failure_.ok()) failure_ = {Code::kUnavailable, url().text + ": " + std::string(why.message())};
   if (tried_ >= pool_.urls_.size() || request_.traffic == Traffic::kSpare) return fail(failure_);
   url_ = (url_ + 1) % pool_.urls_.size();
@@ -156,6 +152,7 @@ void Connections::Sending::ask_on_bound() {
 void Connections::Sending::ask() {
   if (Status status = encode(encoded_); !status.ok()) return fail(status);
   sent_before_ = std::exchange(sent_, true);
+  if (request_.traffic == Traffic::kProbe) probed_ = connection_->remote();
   const http1::ClientLimits limits{.timeout = left(),
                                    .max_body_bytes = pool_.options_.limits.max_answer_bytes};
   if (request_.on_body) connection_->on_body(request_.on_body);
@@ -187,9 +184,6 @@ void Connections::Sending::on_response(Result<http1::ClientResponse> response) {
     return on_unreachable(
         {Code::kUnavailable, "the client certificate was refused: " + response.status().message()});
   }
-  if (code == Code::kUnavailable && !reused_ && !heard && !extra_ && !request_.waits &&
-      request_.traffic != Traffic::kSpare)
-    pool_.connector_.avoid_peer();  // it accepts connections only to close them
   // A kept connection may have been closed long ago; that says nothing of the agent.
   if (code == Code::kUnavailable && std::exchange(reused_, false) && !heard && request_.repeatable) {
     return dial_first();
@@ -257,6 +251,8 @@ void Connections::Sending::fail_too_long() {
 void Connections::Sending::end(Ending&& ending) {
   if (Lane& lane = pool_.lane(request_); list_ == &lane.active)
     lane.stalled = ending.response.status().code() == Code::kDeadlineExceeded;
+  if (probed_ && !ending.response.ok() && !pool_.connector_.is_other_peer(*probed_))
+    pool_.connector_.avoid_peer();
   timer_->cancel();
   Done done = std::move(done_);
   leave();

@@ -88,7 +88,8 @@ class Connections::Sending final : public Ticket {
   bool extra_ = false;  // it began beyond Lane::limit
   bool reused_ = false;
   bool sent_ = false;
-  bool sent_before_ = false;  // on an earlier connection
+  bool sent_before_ = false;             // on an earlier connection
+  std::optional<env::Endpoint> probed_;  // where a probe was sent
   http1::EncodedRequest encoded_;
   std::unique_ptr<Connector::Attempt> attempt_;
   std::optional<Multiplexer::Stream> stream_;

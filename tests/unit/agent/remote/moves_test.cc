@@ -73,6 +73,35 @@ TEST_CASE("calls leave an address that accepts connections but does not answer")
   CHECK(it.get("k").ok());
 }
 
+TEST_CASE("one broken connection does not move the calls") {
+  Twins it(true);
+  REQUIRE(it.get("k").ok());
+  it.world.block(it.client, it.twin);  // dialing it would take seconds
+  const OddWorld::Answer answer = it.answer;
+  it.answer = [&](const std::string& head) {
+    return head.contains("/kv/broken") ? Script{"", true} : answer(head);
+  };
+  CHECK_FALSE(it.get("broken").ok());
+  const Duration start = it.client.clock().monotonic();
+  CHECK(it.get("k").ok());
+  CHECK(it.client.clock().monotonic() - start < 100ms);
+}
+
+TEST_CASE("a timeout at the only agent leaves no outage behind") {
+  Twins it(false);
+  it.options.urls.pop_back();
+  it.backend = testing::connect(it.client, it.options);
+  const OddWorld::Answer answer = std::exchange(it.answer, [](const std::string&) { return Script{}; });
+  CHECK_FALSE(it.get("k").ok());
+  it.world.run_for(10s);
+  it.answer = answer;
+  testing::Seen seen;
+  const auto watch = it.backend->watch(model::GetKey{"k"}, {}, seen);
+  it.world.run_for(1s);
+  CHECK(seen.errors.empty());
+  CHECK(seen.meta().live);
+}
+
 TEST_CASE("registrations are told of a move, and new sessions follow it") {
   struct Registrations final : Link::Observer {
     void on_up() override { ++checks; }
