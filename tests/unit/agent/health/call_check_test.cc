@@ -1,13 +1,13 @@
 #include "lib/agent/health/call_check.h"
 
 #include <atomic>
-#include <latch>
 #include <stdexcept>
 
 #include <catch2/catch.hpp>
 
 #include "lib/agent/probes/checker.h"
 #include "lib/foundation/env/asio_env.h"
+#include "tests/support/latch.h"
 #include "tests/unit/agent/health/probe_world.h"
 
 namespace discovery::health {
@@ -72,7 +72,7 @@ TEST_CASE("A function that takes too long is asked to stop, and is never called 
   std::atomic<int> under_way = 0;
   std::atomic<bool> twice = false;
   std::atomic<bool> asked = false;
-  std::latch may_end(1);
+  TestLatch may_end(1);
   const auto probe = make_call_probe(
       f.probes,
       [&](const std::stop_token& stop) {
@@ -103,12 +103,12 @@ TEST_CASE("A function is asked to stop when its check goes, and is waited for at
   std::atomic<bool> ended = false;
   {
     Real f;
-    std::latch called(1);
+    TestLatch called(1);
     auto probe = make_call_probe(
         f.probes,
         [&](const std::stop_token& stop) {
           called.count_down();
-          std::latch asked(1);
+          TestLatch asked(1);
           const std::stop_callback told(stop, [&] { asked.count_down(); });
           asked.wait();
           ended = true;

@@ -1,5 +1,4 @@
 #include <atomic>
-#include <latch>
 #include <memory>
 #include <mutex>
 #include <set>
@@ -11,6 +10,7 @@
 
 #include "lib/foundation/env/asio_env.h"
 #include "lib/foundation/env/worker_pool.h"
+#include "tests/support/latch.h"
 #include "tests/unit/foundation/env/world.h"
 
 namespace discovery::env {
@@ -39,7 +39,7 @@ TEST_CASE("work that waits for others does not keep computations waiting") {
   RealWorld world;
   const auto waiting = world.server().make_waiting_workers(100);
   const auto computing = world.server().make_workers(1);
-  std::latch computed(1);
+  TestLatch computed(1);
   int done = 0;
   for (int i = 0; i < 40; ++i) REQUIRE(waiting->run([&] { computed.wait(); }, [&] { ++done; }).ok());
   REQUIRE(computing->run([&] { computed.count_down(); }, nullptr).ok());
@@ -51,7 +51,7 @@ TEST_CASE("an owner whose work hangs leaves threads to the others") {  // a host
   const auto make = GENERATE(&Env::make_waiting_workers, &Env::make_background_workers);
   const auto hanging = (world.server().*make)(100);
   const auto other = (world.server().*make)(1);
-  std::latch released(1);
+  TestLatch released(1);
   int done = 0;
   for (int i = 0; i < 100; ++i) REQUIRE(hanging->run([&] { released.wait(); }, [&] { ++done; }).ok());
   CHECK(hanging->run([] {}, nullptr).code() == Code::kResourceExhausted);
@@ -144,8 +144,8 @@ TEST_CASE("garbage is freed off the loop, before the work that other owners have
   Environment host;
   host.worker_threads = 1;
   const auto env = *AsioEnv::create(host);
-  std::latch queued(1);
-  std::latch finished(3);
+  TestLatch queued(1);
+  TestLatch finished(3);
   std::atomic<int> begun = 0;
   std::atomic<int> begun_before_free = -1;
   std::atomic<std::thread::id> freed_by;
@@ -194,7 +194,7 @@ TEST_CASE("no job is left waiting while a thread sleeps") {
   WorkerPool pool(3);
   for (int round = 0; round < 300; ++round) {
     const int jobs = 1 + round % 3;
-    std::latch together(jobs);  // opens only if all run at once
+    TestLatch together(jobs);  // opens only if all run at once
     std::atomic<int> completed = 0;
     for (int i = 0; i < jobs; ++i) {
       REQUIRE(pool.submit(

@@ -1,6 +1,5 @@
 #include <atomic>
 #include <condition_variable>
-#include <latch>
 #include <mutex>
 #include <stdexcept>
 #include <thread>
@@ -13,6 +12,7 @@
 #include "lib/foundation/sim/sim_env.h"
 #include "lib/sdk/api/service_conversion.h"
 #include "lib/sdk/embedded/check_runner.h"
+#include "tests/support/latch.h"
 
 using namespace discovery;
 using namespace std::chrono_literals;
@@ -219,12 +219,12 @@ TEST_CASE("stopping takes no longer than the functions that are asked to stop", 
   std::atomic<bool> stopped = false;
   {
     Checking f;
-    std::latch called(1);
+    TestLatch called(1);
     std::atomic<bool> first = true;
     const auto id = f.checker->add(call(
         [&](const std::stop_token& stop) {
           if (first.exchange(false)) called.count_down();
-          std::latch asked(1);
+          TestLatch asked(1);
           const std::stop_callback told(stop, [&] { asked.count_down(); });
           asked.wait();
           stopped = true;
@@ -242,7 +242,7 @@ TEST_CASE("changes come on the host's executor, and none after the end", "[check
   std::atomic<bool> elsewhere = false;
   std::atomic<int> calls = 0;
   auto checker = std::move(*HealthChecker::start({.executor = host}));
-  std::latch told(1);
+  TestLatch told(1);
   checker->on_change([&](const CheckChange& change) {
     if (!host->running_in_this_thread()) elsewhere = true;
     ++calls;
@@ -253,7 +253,7 @@ TEST_CASE("changes come on the host's executor, and none after the end", "[check
   told.wait();
   checker.reset();
   const int before = calls;
-  std::latch drained(1);
+  TestLatch drained(1);
   host->post([&] { drained.count_down(); });
   drained.wait();
   CHECK(calls == before);
@@ -265,8 +265,8 @@ TEST_CASE("a checker may end itself in its callback", "[checker]") {
     const auto host = on_host ? std::make_shared<HostThread>() : nullptr;
     std::unique_ptr<HealthChecker> checker = std::move(*HealthChecker::start({.executor = host}));
     // Shared with the callback, which may go on for a moment after this test's last line.
-    const auto ended = std::make_shared<std::latch>(1);
-    const auto added = std::make_shared<std::latch>(1);
+    const auto ended = std::make_shared<TestLatch>(1);
+    const auto added = std::make_shared<TestLatch>(1);
     checker->on_change([ended, added, &checker](const CheckChange&) {
       const auto mine = ended;
       added->wait();

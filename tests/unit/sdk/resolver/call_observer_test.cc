@@ -1,5 +1,4 @@
 #include <atomic>
-#include <latch>
 #include <mutex>
 #include <stdexcept>
 #include <thread>
@@ -7,6 +6,7 @@
 #include <catch2/catch.hpp>
 
 #include "lib/sdk/resolver/resolver_state.h"
+#include "tests/support/latch.h"
 #include "tests/unit/sdk/resolver/observed_calls.h"
 
 namespace discovery::observed {
@@ -123,7 +123,7 @@ struct Blocker : Observer {
     released.wait();
   }
   std::atomic<int> steps = 0;
-  std::latch blocked{1}, released{1};
+  TestLatch blocked{1}, released{1};
 };
 
 /// An event loop on the test's thread, on which no time passes.
