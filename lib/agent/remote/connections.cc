@@ -6,6 +6,7 @@
 
 #include "lib/agent/remote/refusals.h"
 #include "lib/agent/remote/sending.h"
+#include "lib/foundation/base/ip_address.h"
 #include "lib/foundation/base/lifetime.h"
 
 namespace discovery::remote {
@@ -218,7 +219,7 @@ std::unique_ptr<Connections> Connections::to_url(std::size_t url) const {
 
 bool Connections::has_alternatives() const {
   const ServerUrl& url = urls_.front();
-  return urls_.size() > 1 || (!url.host.empty() && !env::Endpoint::parse(url.host, url.port));
+  return urls_.size() > 1 || (!url.host.empty() && !base::is_ip_address(url.host));
 }
 
 void Connections::try_next_url() {
