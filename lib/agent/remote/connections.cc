@@ -6,7 +6,6 @@
 
 #include "lib/agent/remote/refusals.h"
 #include "lib/agent/remote/sending.h"
-#include "lib/foundation/base/ip_address.h"
 #include "lib/foundation/base/lifetime.h"
 
 namespace discovery::remote {
@@ -34,10 +33,13 @@ Connections::Connections(env::Env& env, const Options& options, std::vector<Serv
     : env_(env),
       options_(options),
       urls_(std::move(urls)),
+      preferences_(urls_.size()),
       connector_(env, options, std::move(tls)),
       multiplexer_(
           env, options.limits, connector_, [this] { begin_next(program()); },
-          [this](const env::Endpoint& peer) { use(current_, peer); }),
+          [this](const std::string& address) {
+            return !use({current_.url, address});
+          }),
       waiting_{.limit = options.limits.max_waiting},
       turns_(env.make_timer()) {
   for (Lane& each : by_traffic_) each.limit = options.limits.max_connections;
@@ -82,7 +84,7 @@ std::size_t Connections::program_capacity() {
   if (options_.limits.max_calls <= program().limit) return 0;
   const Duration now = env_.clock().monotonic();
   std::size_t capacity = multiplexer_.capacity(now);
-  if (capacity == 0) multiplexer_.connect(urls_[current_]);
+  if (capacity == 0) multiplexer_.connect(url(current_), preferences_[current_.url]);
   if (multiplexer_.unsupported()) capacity = kMaxProgramConnections;
   return std::min({capacity, window_.size(now), options_.limits.max_calls});
 }
@@ -137,12 +139,14 @@ void Connections::begin_next(Lane& lane) {
   while (lane.active.size() + spares_.size() < wanted && (spare_latency_ || spares_.empty())) open_spare();
 }
 
-void Connections::use(std::size_t url, const env::Endpoint& peer) {
-  const bool moves = std::exchange(current_, url) != url || connector_.is_other_peer(peer);
-  connector_.set_peer(peer);
-  if (!moves) return;
+bool Connections::use(const AgentAddress& agent) {
+  const bool moves = std::exchange(has_connected_, true) ? agent != current_ : agent.url != current_.url;
+  current_ = agent;
+  preferences_[agent.url] = {agent.address};
+  if (!moves) return false;
   disconnect();
   if (moved_) moved_();
+  return true;
 }
 
 void Connections::disconnect() {
@@ -174,8 +178,9 @@ void Connections::trim_idle(Duration age) {
   });
 }
 
-void Connections::keep(std::size_t url, std::unique_ptr<http1::ClientConnection> connection, bool urgent) {
-  if (url != current_ || connector_.is_other_peer(connection->remote())) return;
+void Connections::keep(const AgentAddress& agent, std::unique_ptr<http1::ClientConnection> connection,
+                       bool urgent) {
+  if (agent != current_) return;
   if (urgent) {
     for (Idle& each : idle_) each.reserved = false;
   }
@@ -213,18 +218,17 @@ void Connections::interrupt(std::initializer_list<const Lane*> lanes, const Stat
   }
 }
 
-std::unique_ptr<Connections> Connections::to_url(std::size_t url) const {
-  return std::make_unique<Connections>(env_, options_, std::vector{urls_.at(url)}, connector_.tls());
+std::unique_ptr<Connections> Connections::to(const AgentAddress& agent) const {
+  std::vector urls{url(agent)};
+  urls.front().address = agent.address;
+  return std::make_unique<Connections>(env_, options_, std::move(urls), connector_.tls());
 }
 
-bool Connections::has_alternatives() const {
-  const ServerUrl& url = urls_.front();
-  return urls_.size() > 1 || (!url.host.empty() && !base::is_ip_address(url.host));
-}
+bool Connections::has_alternatives() const { return urls_.size() > 1 || urls_.front().has_name(); }
 
 void Connections::try_next_url() {
   if (urls_.size() < 2) return;
-  current_ = (current_ + 1) % urls_.size();
+  current_ = {.url = (current_.url + 1) % urls_.size()};
   disconnect();
 }
 

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <array>
+#include <compare>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -8,6 +9,7 @@
 #include <list>
 #include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -39,6 +41,14 @@ enum class Traffic : std::uint8_t {
   kProbe,         ///< whether the agent is alive, and which it is
 };
 
+/// Identifies an agent: one address of one URL.
+struct AgentAddress {
+  std::size_t url = 0;    ///< its position among the URLs
+  std::string address{};  ///< empty: whichever the URL leads to
+
+  auto operator<=>(const AgentAddress&) const = default;
+};
+
 /// One request to the agent.
 struct Request {
   http1::ClientRequest message{};  ///< its target begins with "/v1"; the host is filled in
@@ -51,6 +61,8 @@ struct Request {
   /// with status 200 as it arrives, and returns whether to read on. It must not destroy the ticket.
   std::function<bool(std::string_view)> on_body{};
   Traffic traffic = Traffic::kProgram;  ///< unless it waits or is a stream
+  /// Called for each agent that may receive the request; a repeatable one can go to several.
+  std::function<void(const AgentAddress&)> on_sent{};
 };
 
 /// A request that any agent answers without asking a server. Any status will do: Consul answers 404.
@@ -106,8 +118,8 @@ class Connections {
   /// Ends all blocking queries and streams with `why`, and forgets the connections that nobody uses: the
   /// agent does not answer.
   void break_off(const Status& why);
-  /// Ends the watches, session renewals and reads of registrations that another URL or address than the
-  /// current has yet to answer, so that their owners repeat them.
+  /// Ends the watches, session renewals and reads of registrations that another agent than the one in use
+  /// has yet to answer, so that their owners repeat them.
   void end_stranded();
   /// Leaves the connections to the agent in use, except those with a request.
   void disconnect();
@@ -117,10 +129,11 @@ class Connections {
   bool has_alternatives() const;
   /// Says what to do when a new connection has gone to another agent than the previous one.
   void on_moved(UniqueFunction<void()> moved) { moved_ = std::move(moved); }
-  /// The position of the URL in use.
-  std::size_t current_url() const noexcept { return current_; }
-  /// Separate connections to one of the URLs, without failover.
-  std::unique_ptr<Connections> to_url(std::size_t url) const;
+  /// The agent in use. It has no address until a connection to its URL has succeeded.
+  const AgentAddress& current() const noexcept { return current_; }
+  const ServerUrl& url(const AgentAddress& agent) const { return urls_.at(agent.url); }
+  /// Separate connections to one agent, without failover.
+  std::unique_ptr<Connections> to(const AgentAddress& agent) const;
   /// Says what to do when the agent closes a connection that nobody uses.
   void on_idle_closed(UniqueFunction<void()> closed) { idle_closed_ = std::move(closed); }
   /// How many connections are open and used by nobody.
@@ -144,7 +157,7 @@ class Connections {
   /// A connection that sessions are bound to. Closing it would end them all, so it outlives requests that are
   /// cancelled or time out.
   struct Bound {
-    std::size_t url = 0;
+    AgentAddress agent{};
     http1::EncodedRequest request{};
     std::unique_ptr<http1::ClientConnection> connection{};
     bool busy = false;
@@ -165,13 +178,15 @@ class Connections {
   /// Whether calls beyond Lane::limit may have caused a refusal that has just arrived.
   bool explains_refusal();
   void note_refusal();
-  /// A new connection has reached this agent.
-  void use(std::size_t url, const env::Endpoint& peer);
+  /// A new connection has reached this agent. Returns whether that is a move.
+  bool use(const AgentAddress& agent);
+  /// It has accepted a probe's connection without answering, so its URL's other addresses are tried first.
+  void avoid(const AgentAddress& agent) { preferences_[agent.url] = {agent.address, /*is_avoided=*/true}; }
   static void interrupt(std::initializer_list<const Lane*> lanes, const Status& why, bool only_stranded);
   void log_crowding();
   void begin_next(Lane& lane);
   std::unique_ptr<http1::ClientConnection> take_idle(bool urgent);
-  void keep(std::size_t url, std::unique_ptr<http1::ClientConnection> connection, bool urgent);
+  void keep(const AgentAddress& agent, std::unique_ptr<http1::ClientConnection> connection, bool urgent);
   /// Closes the idle connections beyond Limits::max_connections that have been idle for `age`.
   void trim_idle(Duration age);
   void arm_turns();
@@ -180,6 +195,7 @@ class Connections {
   env::Env& env_;
   const Options& options_;
   const std::vector<ServerUrl> urls_;
+  std::vector<health::Preference> preferences_;  // by URL
   Connector connector_;
   Multiplexer multiplexer_;
   CallWindow window_;
@@ -188,7 +204,8 @@ class Connections {
   std::optional<Duration> spare_latency_;  // of the last spare connection, if it was answered
   bool peer_keeps_alive_ = true;           // as of the last spare connection
   http1::BufferPool buffers_;
-  std::size_t current_ = 0;  // the URL that was reached last
+  AgentAddress current_;
+  bool has_connected_ = false;
   std::array<Lane, static_cast<std::size_t>(Traffic::kProbe) + 1> by_traffic_;
   Lane waiting_;
   Lane streams_{.limit = SIZE_MAX};

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <memory>
+#include <string>
 #include <string_view>
 #include <utility>
 
@@ -24,6 +25,7 @@ class Connector {
   struct Attempt {
     std::unique_ptr<health::Dialer::Attempt> dial;
     std::unique_ptr<tls::Handshake> handshake;
+    std::string address;  ///< that has accepted the connection; empty until then
     base::Lifetime lifetime;
   };
 
@@ -34,27 +36,16 @@ class Connector {
   const std::shared_ptr<const tls::Context>& tls() const noexcept { return tls_; }
   void set_tls(std::shared_ptr<const tls::Context> tls) { tls_ = std::move(tls); }
 
-  /// The peer is the agent in use. A name's other addresses are tried after it, or first once it has
-  /// accepted a probe's connection without answering.
-  void set_peer(const env::Endpoint& peer) {
-    peer_ = peer;
-    avoids_peer_ = false;
-  }
-  void avoid_peer() noexcept { avoids_peer_ = true; }
-  bool is_other_peer(const env::Endpoint& remote) const { return !peer_.address.empty() && remote != peer_; }
-
   /// Calls `done` from the loop. `timeout` applies to connecting, and again to the handshake, which offers
   /// `protocols` by ALPN. The URL and the protocols must outlive the attempt.
-  [[nodiscard]] std::unique_ptr<Attempt> connect(const ServerUrl& url, std::string_view protocols,
-                                                 Duration timeout, Done done);
+  [[nodiscard]] std::unique_ptr<Attempt> connect(const ServerUrl& url, const health::Preference& preference,
+                                                 std::string_view protocols, Duration timeout, Done done);
 
  private:
   env::Env& env_;
   const Options& options_;
   std::shared_ptr<const tls::Context> tls_;
   health::Dialer dialer_;
-  env::Endpoint peer_;
-  bool avoids_peer_ = false;
 };
 
 }  // namespace discovery::remote

@@ -108,6 +108,11 @@ void Link::when_settled(UniqueFunction<void()> done) {
   tell_if_settled();
 }
 
+void Link::end_change() {
+  --changing_;
+  tell_if_settled();
+}
+
 void Link::tell_if_settled() {
   if (changing_ > 0) return;
   for (auto& done : std::exchange(settled_, {})) env_.post(std::move(done));
@@ -174,7 +179,7 @@ void Link::detect_agentless() {
 
 void Link::move_to(std::size_t url) {
   pulse_.reset();
-  while (connections_.current_url() != url) connections_.try_next_url();
+  while (connections_.current().url != url) connections_.try_next_url();
   go_down({Code::kUnavailable, "the server is not ready; moving to another one"});
   connections_.end_stranded();
   if (!pulse_) send_pulse();

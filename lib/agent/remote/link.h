@@ -55,6 +55,9 @@ class Link {
   void call(Request request, const Call& call, Done done);
   /// Calls `done` from the loop once no call is under way that changes something.
   void when_settled(UniqueFunction<void()> done);
+  /// Between these two, when_settled() waits for a change that uses other connections.
+  void begin_change() noexcept { ++changing_; }
+  void end_change();
 
   bool up() const noexcept { return state_ != State::kDown; }
   /// Why it is not up.
@@ -124,7 +127,7 @@ class Link {
   std::unique_ptr<Ticket> pulse_;  // under way
   std::map<std::uint64_t, std::unique_ptr<Calling>> calls_;
   std::uint64_t called_ = 0;
-  std::size_t changing_ = 0;  // calls
+  std::size_t changing_ = 0;  // calls, and those of begin_change()
   std::vector<UniqueFunction<void()>> settled_;
   base::Lifetime lifetime_;
 };

@@ -64,13 +64,12 @@ Multiplexer::Stream::~Stream() {
 }
 
 Multiplexer::Multiplexer(env::Env& env, const Limits& limits, Connector& connector,
-                         std::function<void()> on_change,
-                         std::function<void(const env::Endpoint&)> on_other_peer)
+                         std::function<void()> on_change, std::function<bool(const std::string&)> on_reached)
     : env_(env),
       limits_(limits),
       connector_(connector),
       on_change_(std::move(on_change)),
-      on_other_peer_(std::move(on_other_peer)),
+      on_reached_(std::move(on_reached)),
       timer_(env.make_timer()) {}
 
 bool Multiplexer::can_carry(const http1::ClientRequest& request) {
@@ -84,19 +83,15 @@ bool Multiplexer::can_carry(const http1::ClientRequest& request) {
                      [&](char c) { return is_visible(c) || c == ' ' || c == '\r' || c == '\n'; });
 }
 
-void Multiplexer::connect(const ServerUrl& url) {
+void Multiplexer::connect(const ServerUrl& url, const health::Preference& preference) {
   if (connection_ || !std::exchange(may_connect_, false)) return;
   url_ = &url;
-  attempt_ = connector_.connect(url, "h2,http/1.1", limits_.connect_timeout,
+  attempt_ = connector_.connect(url, preference, "h2,http/1.1", limits_.connect_timeout,
                                 std::bind_front(&Multiplexer::on_connected, this));
 }
 
 void Multiplexer::on_connected(Result<std::unique_ptr<env::Stream>> stream) {
-  if (!stream.ok()) return end_attempt(kReconnectPause);
-  if (connector_.is_other_peer((*stream)->remote())) {
-    on_other_peer_((*stream)->remote());
-    return end_attempt(kReconnectPause);
-  }
+  if (!stream.ok() || !on_reached_((*stream)->remote().address)) return end_attempt(kReconnectPause);
   if (url_->tls && tls::negotiated_protocol(**stream) != http2::kProtocol) return on_rejected();
   auto opened = http2::ClientConnection::open(env_, *std::move(stream),
                                               {.max_body_bytes = limits_.max_answer_bytes,

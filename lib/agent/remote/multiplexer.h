@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <string>
 
 #include "lib/agent/remote/connector.h"
 #include "lib/net/http1/client.h"
@@ -36,15 +37,15 @@ class Multiplexer {
   };
 
   /// `on_change` is called from the loop when an attempt to connect has ended, or another may begin.
-  /// `on_other_peer` gets the address that an attempt has reached instead of the agent in use.
+  /// `on_reached` gets the address that an attempt has reached, and returns whether to go on with it.
   Multiplexer(env::Env& env, const Limits& limits, Connector& connector, std::function<void()> on_change,
-              std::function<void(const env::Endpoint&)> on_other_peer);
+              std::function<bool(const std::string&)> on_reached);
 
   /// Whether a request is valid in HTTP/2, and too small to delay others.
   static bool can_carry(const http1::ClientRequest& request);
 
   /// Connects, unless it is connected, connecting or waiting to retry. `url` must outlive this.
-  void connect(const ServerUrl& url);
+  void connect(const ServerUrl& url, const health::Preference& preference);
   /// Stops using the connection, which closes after its last stream, and forgets what the peer supports.
   void reset();
   /// How many streams the connection allows; 0 if there is none that is known to work.
@@ -65,7 +66,7 @@ class Multiplexer {
   const Limits& limits_;
   Connector& connector_;
   const std::function<void()> on_change_;
-  const std::function<void(const env::Endpoint&)> on_other_peer_;
+  const std::function<bool(const std::string&)> on_reached_;
   const std::unique_ptr<env::Timer> timer_;
   const ServerUrl* url_ = nullptr;
   bool may_connect_ = true;

@@ -67,8 +67,13 @@ Result<ObservedService> read_owner(const Ending& ending, const std::string& serv
   }
   const std::string lease = lease_of(service);
   ObservedService seen{claim.notes.empty() ? Owner::kSelf : Owner::kSuccessor};
-  seen.agentless = !response.header(model::kAgentlessHeader).empty();
-  for (const model::CheckPtr& check : health->front().checks) {
+  const auto& checks = health->front().checks;
+  if (!response.header(model::kAgentlessHeader).empty()) {
+    seen.node = model::kAgentlessNode;
+  } else if (!checks.empty()) {
+    seen.node = checks.front()->node.str();
+  }
+  for (const model::CheckPtr& check : checks) {
     seen.checks[check->check_id.str()] = check->status.str();
     if (check->check_id.view() == lease) seen.owner = owner_by_lease(*check, claim);
   }

@@ -33,7 +33,7 @@ enum class Owner : std::uint8_t {
 struct ObservedService {
   Owner owner = Owner::kNobody;
   std::map<std::string, std::string> checks{};  ///< their statuses, by ID
-  bool agentless = false;                       ///< every server shows this same registration
+  std::string node{};                           ///< in the catalog; empty if no check shows it
 };
 
 /// The ID of the lease check, as lib/sdk/api registers it.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <functional>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -49,13 +50,10 @@ class RemoteAgent::Impl final : public std::enable_shared_from_this<Impl>, priva
   explicit Impl(Link& link)
       : link_(link),
         process_(std::to_string(link.env().random().next())),
-        // Two URLs may lead to one agent, so a removed copy may have been the only one.
-        copies_(
-            link,
-            [this](const std::string& id) {
-              return services_.contains(id) && services_.at(id).desired() != nullptr;
-            },
-            [this] { for_each_service(&ServiceReconciler::verify); }),
+        copies_(link, std::bind_front(&Impl::intent, this),
+                [this](const std::string& id) {
+                  if (services_.contains(id)) services_.at(id).verify();
+                }),
         delayed_(link.env()),
         self_timer_(link.env().make_timer()) {}
   ~Impl() override { link_.forget(*this); }
@@ -201,6 +199,13 @@ class RemoteAgent::Impl final : public std::enable_shared_from_this<Impl>, priva
 
  private:
   Duration now() const { return link_.env().clock().monotonic(); }
+
+  ServiceCopies::Intent intent(const std::string& id) const {
+    using enum ServiceCopies::Intent;
+    const auto found = services_.find(id);
+    if (found == services_.end()) return kGone;
+    return found->second.desired() != nullptr ? kRegistered : kChanging;
+  }
 
   ServiceReconciler& reconciler(const std::string& id) {
     return services_

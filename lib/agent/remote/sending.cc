@@ -44,7 +44,7 @@ void Connections::Sending::begin() {
   if (extra_) pool_.test_limit(began_);
   if (auto kept = request_.traffic == Traffic::kSpare ? nullptr : pool_.take_idle(is_urgent())) {
     connection_ = std::move(kept);
-    url_ = pool_.current_;
+    agent_ = pool_.current_;
     reused_ = true;
     // Never inside the call that asked: what it returns may not be kept yet.
     pool_.env_.post(lifetime_.guard([this] { ask_on_kept(); }));
@@ -79,23 +79,23 @@ Duration Connections::Sending::connect_timeout() const {
 }
 
 void Connections::Sending::dial_first() {
-  url_ = pool_.current_;
+  agent_ = {.url = pool_.current_.url};
   tried_ = 0;
   dial();
 }
 
 void Connections::Sending::dial() {
   ++tried_;
-  attempt_ =
-      pool_.connector_.connect(url(), {}, connect_timeout(), std::bind_front(&Sending::on_connected, this));
+  attempt_ = pool_.connector_.connect(url(), pool_.preferences_[agent_.url], {}, connect_timeout(),
+                                      std::bind_front(&Sending::on_connected, this));
 }
 
 void Connections::Sending::on_connected(Result<std::unique_ptr<env::Stream>> stream) {
   if (!stream.ok()) return on_unreachable(stream.status());
-  const env::Endpoint& peer = (*stream)->remote();
-  if (request_.traffic == Traffic::kSpare && pool_.connector_.is_other_peer(peer))
+  agent_.address = attempt_->address;
+  if (request_.traffic == Traffic::kSpare && agent_ != pool_.current_)
     return fail({Code::kUnavailable, "another agent has answered"});
-  pool_.use(url_, peer);
+  pool_.use(agent_);
   connection_ = std::make_unique<http1::ClientConnection>(pool_.env_, *std::move(stream), &pool_.buffers_);
   reused_ = false;
   ask();
@@ -103,17 +103,31 @@ void Connections::Sending::on_connected(Result<std::unique_ptr<env::Stream>> str
 
 void Connections::Sending::on_unreachable(const Status& why) {
   if (extra_) return give_way();
-  if (request_.traffic == Traffic::kProbe && attempt_->handshake) pool_.connector_.avoid_peer();
+  avoid_if_probed();
   if (failure_.ok()) failure_ = {Code::kUnavailable, url().text + ": " + std::string(why.message())};
   if (tried_ >= pool_.urls_.size() || request_.traffic == Traffic::kSpare) return fail(failure_);
-  url_ = (url_ + 1) % pool_.urls_.size();
+  agent_ = {.url = (agent_.url + 1) % pool_.urls_.size()};
   dial();
+}
+
+void Connections::Sending::avoid_if_probed() {
+  if (request_.traffic != Traffic::kProbe) return;
+  if (!agent_.address.empty()) {
+    if (agent_ == pool_.current_) pool_.avoid(agent_);
+  } else if (attempt_ && !attempt_->address.empty()) {
+    pool_.avoid({agent_.url, attempt_->address});  // the TLS handshake has not finished
+  }
 }
 
 void Connections::Sending::ask_on_kept() {
   if (connection_->open()) return ask();
   connection_.reset();  // closed meanwhile
   dial_first();
+}
+
+void Connections::Sending::note_sent() {
+  sent_ = true;
+  if (request_.on_sent) request_.on_sent(agent_);
 }
 
 Status Connections::Sending::encode(http1::EncodedRequest& into) {
@@ -129,13 +143,13 @@ void Connections::Sending::ask_on_bound() {
   constexpr int kConnectionFull = 429;
   auto& all = pool_.bound_;
   all.remove_if([](const Bound& each) { return !each.busy && !each.connection->open(); });
-  url_ = pool_.current_;
-  const auto bound = std::find_if(all.begin(), all.end(), [&](const Bound& each) {
-    return !each.busy && each.url == url_ && !pool_.connector_.is_other_peer(each.connection->remote());
-  });
+  agent_ = pool_.current_;
+  const auto bound = std::find_if(all.begin(), all.end(),
+                                  [&](const Bound& each) { return !each.busy && each.agent == agent_; });
   if (bound == all.end() || tried_++ >= all.size()) return dial_first();
   if (Status status = encode(bound->request); !status.ok()) return fail(status);
-  bound->busy = sent_ = true;
+  bound->busy = true;
+  note_sent();
   const http1::ClientLimits limits{.timeout = std::chrono::hours(24),
                                    .max_body_bytes = pool_.options_.limits.max_answer_bytes};
   auto on_result = [this, bound, life = token()](Result<http1::ClientResponse> response) {
@@ -151,8 +165,8 @@ void Connections::Sending::ask_on_bound() {
 
 void Connections::Sending::ask() {
   if (Status status = encode(encoded_); !status.ok()) return fail(status);
-  sent_before_ = std::exchange(sent_, true);
-  if (request_.traffic == Traffic::kProbe) probed_ = connection_->remote();
+  sent_before_ = sent_;
+  note_sent();
   const http1::ClientLimits limits{.timeout = left(),
                                    .max_body_bytes = pool_.options_.limits.max_answer_bytes};
   if (request_.on_body) connection_->on_body(request_.on_body);
@@ -170,9 +184,9 @@ void Connections::Sending::on_response(Result<http1::ClientResponse> response) {
     if (!connection->open()) {
       connection.reset();
     } else if (request_.binds_session && response->header("X-Discovery-Session-Bound") == "true") {
-      pool_.bound_.push_front({.url = url_, .connection = std::move(connection)});
+      pool_.bound_.push_front({.agent = agent_, .connection = std::move(connection)});
     } else {
-      pool_.keep(url_, std::move(connection), is_urgent());
+      pool_.keep(agent_, std::move(connection), is_urgent());
     }
     return response->truncated ? fail_too_long() : accept(*std::move(response));
   }
@@ -192,10 +206,10 @@ void Connections::Sending::on_response(Result<http1::ClientResponse> response) {
 }
 
 void Connections::Sending::ask_on_stream() {
-  url_ = pool_.current_;
+  agent_ = pool_.current_;
   sent_before_ = sent_;
   pool_.multiplexer_.send(
-      stream_.emplace(), request_.message, [this] { sent_ = true; },
+      stream_.emplace(), request_.message, [this] { note_sent(); },
       [this](Result<http1::ClientResponse>&& response) {
         response.ok() ? accept(*std::move(response)) : on_stream_failure(response.status());
       });
@@ -251,8 +265,7 @@ void Connections::Sending::fail_too_long() {
 void Connections::Sending::end(Ending&& ending) {
   if (Lane& lane = pool_.lane(request_); list_ == &lane.active)
     lane.stalled = ending.response.status().code() == Code::kDeadlineExceeded;
-  if (probed_ && !ending.response.ok() && !pool_.connector_.is_other_peer(*probed_))
-    pool_.connector_.avoid_peer();
+  if (!ending.response.ok()) avoid_if_probed();
   timer_->cancel();
   Done done = std::move(done_);
   leave();

@@ -24,9 +24,7 @@ class Connections::Sending final : public Ticket {
   bool sent() const noexcept override { return sent_; }
   /// Whether it awaits the response of an agent that is no longer in use, and may be sent again.
   bool is_stranded() const noexcept {
-    return connection_ &&
-           (url_ != pool_.current_ ||
-            (connection_->open() && pool_.connector_.is_other_peer(connection_->remote()))) &&
+    return connection_ && agent_ != pool_.current_ &&
            (request_.traffic != Traffic::kRegistration || request_.message.method == "GET");
   }
   Duration began() const noexcept { return began_; }
@@ -41,7 +39,7 @@ class Connections::Sending final : public Ticket {
  private:
   Duration now() const { return pool_.env_.clock().monotonic(); }
   Duration left() const { return std::max(deadline_ - now(), Duration(1)); }
-  const ServerUrl& url() const { return pool_.urls_[url_]; }
+  const ServerUrl& url() const { return pool_.url(agent_); }
 
   bool is_urgent() const;
   void start_timer();
@@ -52,7 +50,10 @@ class Connections::Sending final : public Ticket {
   void dial();
   void on_connected(Result<std::unique_ptr<env::Stream>> stream);
   void on_unreachable(const Status& why);
+  /// After a failure: see Connections::avoid().
+  void avoid_if_probed();
   void ask_on_kept();
+  void note_sent();
   Status encode(http1::EncodedRequest& into);
   /// Uses a connection that already carries sessions, if one is free and not full.
   void ask_on_bound();
@@ -81,15 +82,14 @@ class Connections::Sending final : public Ticket {
   std::list<Sending*>::iterator place_{};
   Duration began_{};
   Duration deadline_{};
-  std::size_t url_ = 0;
+  AgentAddress agent_;  // without an address while it dials
   std::size_t tried_ = 0;
   int refusals_ = 0;
   Status failure_;
   bool extra_ = false;  // it began beyond Lane::limit
   bool reused_ = false;
   bool sent_ = false;
-  bool sent_before_ = false;             // on an earlier connection
-  std::optional<env::Endpoint> probed_;  // where a probe was sent
+  bool sent_before_ = false;  // on an earlier connection
   http1::EncodedRequest encoded_;
   std::unique_ptr<Connector::Attempt> attempt_;
   std::optional<Multiplexer::Stream> stream_;

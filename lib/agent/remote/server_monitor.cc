@@ -36,7 +36,7 @@ void ServerMonitor::poll_later() {
     connections_.end_stranded();  // a request that cannot connect also changes the URL
     probe_ = connections_.send(
         probe(Traffic::kProbe, kReadinessTimeout),
-        [this, current = connections_.current_url()](const Ending& ending) {
+        [this, current = connections_.current().url](const Ending& ending) {
           probe_.reset();
           const bool answered = is_ready(ending) || (ending.response.ok() && ending.response->status == 404);
           if (!answered) return seek(current, 1);
@@ -46,16 +46,16 @@ void ServerMonitor::poll_later() {
 }
 
 void ServerMonitor::seek(std::size_t current, std::size_t distance) {
-  if (distance == urls_ || connections_.current_url() != current) return poll_later();
+  if (distance == urls_ || connections_.current().url != current) return poll_later();
   const std::size_t url = (current + distance) % urls_;
-  candidate_ = connections_.to_url(url);
+  candidate_ = connections_.to({.url = url});
   probe_ = candidate_->send(probe(Traffic::kProbe, kReadinessTimeout), [=, this](const Ending& ending) {
     probe_.reset();
     // In a turn of its own, because it replaces the connections that make this call.
     if (!is_ready(ending) || !is_from_agentless(ending))
       return timer_->start(Duration::zero(), [=, this] { seek(current, distance + 1); });
     poll_later();
-    if (connections_.current_url() == current) move_(url);
+    if (connections_.current().url == current) move_(url);
   });
 }
 

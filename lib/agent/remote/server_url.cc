@@ -3,10 +3,13 @@
 #include <string>
 #include <utility>
 
+#include "lib/foundation/base/ip_address.h"
 #include "lib/foundation/env/socket_files.h"
 #include "lib/net/dial/url.h"
 
 namespace discovery::remote {
+
+bool ServerUrl::has_name() const { return !host.empty() && !base::is_ip_address(host); }
 
 Result<ServerUrl> parse_server_url(std::string_view text) {
   constexpr std::string_view kUnix = "unix://", kSecureUnix = "https+unix://";

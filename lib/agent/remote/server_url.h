@@ -17,6 +17,10 @@ struct ServerUrl {
   std::string authority{};  ///< the Host field
   std::string prefix{};     ///< what comes before "/v1", without a slash at the end
   std::string text{};       ///< as it was written
+  std::string address{};    ///< if set, it is dialed without a lookup of `host`
+
+  /// Whether `host` is a name, which may have several addresses.
+  bool has_name() const;
 };
 
 /// Reads "http://host:port/prefix", "https://...", "unix:///path" or "https+unix:///path". kInvalidArgument,

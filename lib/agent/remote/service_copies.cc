@@ -4,87 +4,157 @@
 #include <utility>
 
 #include "lib/agent/remote/agent_requests.h"
+#include "lib/foundation/base/strings.h"
+#include "lib/model/catalog/agentless.h"
 
 namespace discovery::remote {
 
-ServiceCopies::ServiceCopies(Link& link, std::function<bool(const std::string&)> wanted,
-                             std::function<void()> removed)
-    : link_(link), wanted_(std::move(wanted)), removed_(std::move(removed)) {}
+ServiceCopies::ServiceCopies(Link& link, std::function<Intent(const std::string&)> intent,
+                             std::function<void(const std::string&)> verify)
+    : link_(link), intent_(std::move(intent)), verify_(std::move(verify)), dialer_(link.env()) {}
 
-void ServiceCopies::note_present(const std::string& id, const std::string& token, const Claim& claim,
-                                 std::optional<bool> agentless) {
-  if (link_.options().urls.size() < 2) return;
-  holders_[link_.connections().current_url()].copies[id] = {token, claim, agentless};
+void ServiceCopies::note_present(const AgentAddress& agent, const std::string& id, Copy copy) {
+  if (!link_.connections().has_alternatives()) return;
+  holders_[agent].copies.insert_or_assign(id, std::move(copy));
   if (timer_) return;
   timer_ = link_.env().make_timer();
   sweep_later();
 }
 
-void ServiceCopies::note_absent(const std::string& id) {
-  const auto holder = holders_.find(link_.connections().current_url());
-  if (holder != holders_.end()) holder->second.copies.erase(id);
+void ServiceCopies::note_absent(const AgentAddress& agent, const std::string& id) {
+  if (const auto holder = holders_.find(agent); holder != holders_.end()) holder->second.copies.erase(id);
 }
 
-bool ServiceCopies::is_leftover(std::size_t url, const std::string& id) const {
-  if (!wanted_(id)) return true;
-  const auto current = holders_.find(link_.connections().current_url());
-  return link_.up() && current != holders_.end() && current->first != url &&
-         current->second.copies.contains(id);
+void ServiceCopies::remove_everywhere(const std::string& id) {
+  for (auto& [agent, holder] : holders_) {
+    if (holder.is_unreachable || !holder.copies.contains(id) || !is_leftover(agent, id)) continue;
+    holder.needs_another_pass = true;
+    sweep(agent);
+  }
+}
+
+const ServiceCopies::Copy* ServiceCopies::copy_in_use(const std::string& id) const {
+  const auto holder = holders_.find(in_use());
+  if (holder == holders_.end()) return nullptr;
+  const auto copy = holder->second.copies.find(id);
+  return copy == holder->second.copies.end() ? nullptr : &copy->second;
+}
+
+bool ServiceCopies::is_leftover(const AgentAddress& agent, const std::string& id) const {
+  const Intent intent = intent_(id);
+  if (agent == in_use()) return intent == Intent::kGone;
+  return intent != Intent::kRegistered || (link_.up() && copy_in_use(id) != nullptr);
+}
+
+/// Whether it is the registration in use: agentless servers share one, and an agent can have several
+/// addresses. Those of different URLs may be in different clusters, where equal node names mean nothing.
+bool ServiceCopies::is_shared(const AgentAddress& agent, const std::string& id, const Copy& copy) const {
+  const Copy* const used = copy_in_use(id);
+  return agent != in_use() && used != nullptr && copy.node && !copy.node->empty() &&
+         copy.node == used->node && (agent.url == in_use().url || copy.node == model::kAgentlessNode);
 }
 
 void ServiceCopies::sweep_later() {
   timer_->start(kInterval, [this] {
     sweep_later();
-    for (auto& [url, holder] : holders_) {
-      if (holder.removal) continue;
-      holder.connections.reset();
-      remove_next(url, {});
-    }
+    std::erase_if(holders_,
+                  [](const auto& each) { return each.second.copies.empty() && !each.second.request; });
+    for (const auto& [agent, holder] : holders_) sweep(agent);
   });
 }
 
-void ServiceCopies::remove_next(std::size_t url, const std::string& after) {
-  Holder& holder = holders_.at(url);
+void ServiceCopies::sweep(const AgentAddress& agent) {
+  Holder& holder = holders_.at(agent);
+  if (holder.request || holder.lookup) return;
+  holder.connections.reset();  // the certificates may have changed
+  if (agent == in_use()) {
+    holder.tried_since.reset();
+    holder.is_unreachable = false;
+    return remove_next(agent, {});
+  }
+  std::erase_if(holder.copies, [&](const auto& each) { return is_shared(agent, each.first, each.second); });
+  if (std::ranges::none_of(holder.copies, [&](const auto& each) { return is_leftover(agent, each.first); }))
+    return;
+  const Duration now = link_.env().clock().monotonic();
+  if (!holder.tried_since) holder.tried_since = now;
+  const ServerUrl& url = link_.connections().url(agent);
+  if (now - *holder.tried_since < kAddressGrace || !url.has_name() || agent.address.empty())
+    return remove_next(agent, {});
+  holder.lookup = dialer_.find(url.host, link_.options().limits.connect_timeout,
+                               std::bind_front(&ServiceCopies::on_addresses, this, agent));
+}
+
+void ServiceCopies::on_addresses(const AgentAddress& agent,
+                                 const Result<health::Dialer::Addresses>& addresses) {
+  Holder& holder = holders_.at(agent);
+  const auto finished = std::move(holder.lookup);
+  if (!addresses.ok() || agent == in_use()) return;
+  if (std::ranges::find(*addresses, agent.address) != addresses->end()) return remove_next(agent, {});
+  if (agent.url != in_use().url) {
+    holders_[{.url = agent.url}].copies.merge(holder.copies);  // the agent may have a new address
+  } else {
+    link_.env().log().write(Level::kWarn, "remote",
+                            "giving up on removing " + std::to_string(holder.copies.size()) +
+                                " service(s) from " + agent.address + ", which is no longer an address of " +
+                                base::go_quote(link_.connections().url(agent).host));
+  }
+  holder.copies.clear();
+}
+
+void ServiceCopies::remove_next(const AgentAddress& agent, const std::string& after) {
+  Holder& holder = holders_.at(agent);
+  if (after.empty()) holder.needs_another_pass = false;
   const auto copy = std::find_if(holder.copies.upper_bound(after), holder.copies.end(),
-                                 [&](const auto& entry) { return is_leftover(url, entry.first); });
-  if (copy == holder.copies.end()) return;
-  send(url, owner_request(copy->first), copy->second.token,
-       [this, url, &holder, id = copy->first, kept = copy->second](const Ending& ending) {
-         holder.removal.reset();
-         if (!ending.response.ok()) return;
-         const Result<ObservedService> seen = read_owner(ending, id, kept.claim);
-         if (!seen.ok() || !is_leftover(url, id)) return remove_next(url, id);
-         // Agentless servers share one registration, which is no leftover while one of them is in use.
-         const std::optional<bool> is_in_use =
-             seen->agentless && wanted_(id)
-                 ? holders_.at(link_.connections().current_url()).copies.at(id).agentless
-                 : false;
-         if (!is_in_use.has_value()) return remove_next(url, id);
-         if (seen->owner == Owner::kSelf && !*is_in_use) return remove(url, id, kept.token);
-         holder.copies.erase(id);
-         remove_next(url, id);
-       });
+                                 [&](const auto& entry) { return is_leftover(agent, entry.first); });
+  const bool goes_on = after.empty() || !holder.is_unreachable;
+  if (goes_on && copy != holder.copies.end()) {
+    return send(agent, copy->second.token, owner_request(copy->first),
+                std::bind_front(&ServiceCopies::on_read, this, agent, copy->first));
+  }
+  if (goes_on && holder.needs_another_pass) return remove_next(agent, {});
+  if (std::exchange(holder.is_awaited, false)) link_.end_change();
 }
 
-void ServiceCopies::remove(std::size_t url, const std::string& id, const std::string& token) {
-  send(url, deregister_request(true, id), token, [this, url, id](const Ending& ending) {
-    Holder& holder = holders_.at(url);
-    holder.removal.reset();
-    if (!ending.response.ok()) return;
-    const Status status = change_result(ending);
-    if (status.ok() || status.code() == Code::kNotFound) holder.copies.erase(id);
-    if (status.ok()) removed_();
-    remove_next(url, id);
-  });
+void ServiceCopies::on_read(const AgentAddress& agent, const std::string& id, const Ending& ending) {
+  auto& copies = holders_.at(agent).copies;
+  const auto copy = copies.find(id);
+  if (copy == copies.end() || !is_leftover(agent, id)) return remove_next(agent, id);
+  const Result<ObservedService> seen = read_owner(ending, id, copy->second.claim);
+  if (!seen.ok()) return remove_next(agent, id);
+  copy->second.node = seen->node;
+  if (seen->owner != Owner::kSelf || is_shared(agent, id, copy->second)) {
+    copies.erase(copy);
+  } else if (intent_(id) == Intent::kRegistered && !copy_in_use(id)->node) {
+    verify_(id);  // the next pass knows whether the agent in use has the service, and on which node
+  } else {
+    return send(agent, copy->second.token, deregister_request(true, id),
+                std::bind_front(&ServiceCopies::on_removed, this, agent, id));
+  }
+  remove_next(agent, id);
 }
 
-void ServiceCopies::send(std::size_t url, Request request, const std::string& token, Connections::Done done) {
-  Holder& holder = holders_.at(url);
+void ServiceCopies::on_removed(const AgentAddress& agent, const std::string& id, const Ending& ending) {
+  const Status status = change_result(ending);
+  if (status.ok() || status.code() == Code::kNotFound) note_absent(agent, id);
+  // Both addresses may lead to one agent, so the removed copy may have been the only one.
+  if (status.ok() || status.code() == Code::kUnknownOutcome) verify_(id);
+  remove_next(agent, id);
+}
+
+void ServiceCopies::send(const AgentAddress& agent, const std::string& token, Request request,
+                         Connections::Done done) {
+  Holder& holder = holders_.at(agent);
   request.timeout = link_.options().limits.pulse_timeout;
   const std::string& sent_token = token.empty() ? link_.options().token : token;
   if (!sent_token.empty()) request.message.headers.add("X-Consul-Token", sent_token);
-  if (!holder.connections) holder.connections = link_.connections().to_url(url);
-  holder.removal = holder.connections->send(std::move(request), std::move(done));
+  if (!holder.connections) holder.connections = link_.connections().to(agent);
+  if (!holder.is_unreachable && !std::exchange(holder.is_awaited, true)) link_.begin_change();
+  holder.request = holder.connections->send(std::move(request),
+                                            [&holder, done = std::move(done)](Ending&& ending) mutable {
+                                              holder.request.reset();
+                                              holder.is_unreachable = !ending.response.ok();
+                                              done(std::move(ending));
+                                            });
 }
 
 }  // namespace discovery::remote

@@ -55,6 +55,7 @@ void ServiceReconciler::add(model::ServiceSpec spec, const Call& call, Done done
 }
 
 void ServiceReconciler::on_added(model::ServiceSpec spec, const std::string& token, const Status& status) {
+  note_registration(status, token, claim_of(spec, claim_.process));
   if (!status.ok() && status.code() != Code::kUnknownOutcome) return;
   undo_again_ |= !status.ok();
   if (!status.ok() && desired_) return desired_->undo(spec);
@@ -62,11 +63,19 @@ void ServiceReconciler::on_added(model::ServiceSpec spec, const std::string& tok
   token_ = token;
   // Without a lease, the registration cannot be told from another process's.
   if (!status.ok() && claim_.notes.empty()) return;
-  copies_.note_present(id_, token_, claim_);
   removing_since_ = status.ok() ? std::nullopt : std::optional(now());
   if (!status.ok()) return;
   desired_.emplace(std::move(spec), now());
   owner_ = Owner::kSelf;
+}
+
+/// An agent that has not responded may have the service too, but only a lease can show whose it is.
+void ServiceReconciler::note_registration(const Status& status, const std::string& token,
+                                          const Claim& claim) {
+  for (const AgentAddress& agent : sent_to_) {
+    const bool has_responded = &agent == &sent_to_.back() && status.code() != Code::kUnknownOutcome;
+    if (has_responded ? status.ok() : !claim.notes.empty()) copies_.note_present(agent, id_, {token, claim});
+  }
 }
 
 void ServiceReconciler::set_maintenance(std::optional<std::string> reason, const Call& call, Done done) {
@@ -104,7 +113,8 @@ void ServiceReconciler::remove(const Call& call, Done done) {
 void ServiceReconciler::deregister(const Call& call, Next next) {
   auto end = [this, next = std::move(next)](const Status& result) mutable {
     const Status status = result.code() == Code::kNotFound ? Status() : result;
-    if (status.ok()) copies_.note_absent(id_);
+    if (status.ok()) copies_.note_absent(sent_to_.back(), id_);
+    copies_.remove_everywhere(id_);
     if (status.ok() || (base::is_rejection(status) && now() - *removing_since_ > kRefusedRemovalLimit))
       removing_since_.reset();
     next(status);
@@ -197,7 +207,7 @@ void ServiceReconciler::reconcile() {
   write(std::move(step->request), step->part.empty() ? patient : quick,
         [this, part = step->part](const Status& status) {
           desired_->note_result(part, status.ok());
-          if (status.ok() && part.empty()) copies_.note_present(id_, token_, claim_);
+          if (part.empty()) note_registration(status, token_, claim_);
           finish_step(status);
         });
 }
@@ -213,8 +223,8 @@ void ServiceReconciler::read(const Call& call, Next next) {
       log(Level::kInfo,
           "another process has registered the service ID; this process leaves it alone while that one runs");
     if (changed && owner_ == Owner::kNobody) log(Level::kInfo, "the agent has lost it; registering it again");
-    owner_ == Owner::kSelf ? copies_.note_present(id_, token_, claim_, seen->agentless)
-                           : copies_.note_absent(id_);
+    owner_ == Owner::kSelf ? copies_.note_present(sent_to_.back(), id_, {token_, claim_, seen->node})
+                           : copies_.note_absent(sent_to_.back(), id_);
     desired_->observe(*std::move(seen), now());
     next({});
   });
@@ -232,6 +242,8 @@ void ServiceReconciler::write(Request request, const Call& call, Next next) {
 void ServiceReconciler::send(Request request, const Call& call, Connections::Done done) {
   request.traffic = Traffic::kRegistration;
   request.precedes_change = true;
+  sent_to_.clear();
+  request.on_sent = lifetime_.guard([this](const AgentAddress& agent) { sent_to_.push_back(agent); });
   link_.call(std::move(request), call, lifetime_.guard(std::move(done)));
 }
 

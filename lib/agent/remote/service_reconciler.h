@@ -6,6 +6,7 @@
 #include <optional>
 #include <stop_token>
 #include <string>
+#include <vector>
 
 #include "lib/agent/remote/desired_service.h"
 #include "lib/agent/remote/link.h"
@@ -76,6 +77,7 @@ class ServiceReconciler final : private Link::Observer {
   void enqueue(const Call& call, Done done, UniqueFunction<void(const Call&)> run);
   void advance();
   void on_added(model::ServiceSpec spec, const std::string& token, const Status& status);
+  void note_registration(const Status& status, const std::string& token, const Claim& claim);
   void change_maintenance(const std::optional<std::string>& reason, const Call& call);
   void deregister(const Call& call, Next next);
   void reconcile();
@@ -97,7 +99,8 @@ class ServiceReconciler final : private Link::Observer {
   std::string token_;  ///< empty: the default token
   std::optional<DesiredService> desired_;
   std::optional<Duration> removing_since_;
-  Owner owner_ = Owner::kNobody;  ///< by the latest read
+  Owner owner_ = Owner::kNobody;       ///< by the latest read
+  std::vector<AgentAddress> sent_to_;  ///< by the latest request; a response comes from the last one
   Duration step_began_{};
   bool undo_again_ = false;  ///< at `recheck_at_`
   bool needs_read_ = false;

@@ -314,7 +314,7 @@ TEST_CASE("a busy program returns connections that another one needs", "[remote]
   world.world.set_link({.min_delay = 10ms, .max_delay = 20ms});
   world.send_many(8000, "/", ConcurrentWorld::write());
   world.run(1s);
-  const auto other = world.pool.to_url(0);
+  const auto other = world.pool.to({});
   std::vector<std::unique_ptr<Connections::Ticket>> tickets(8);
   for (auto& ticket : tickets)
     ticket = other->send({.message = {.target = "/held/"}, .timeout = 30s}, [](const Ending&) {});

@@ -73,6 +73,20 @@ TEST_CASE("calls leave an address that accepts connections but does not answer")
   CHECK(it.get("k").ok());
 }
 
+TEST_CASE("calls leave an address that stalls in the TLS handshake") {
+  Twins it(true);
+  std::vector<std::unique_ptr<env::Stream>> ignored;
+  it.listener.reset();
+  it.listener = std::move(*it.server.listen({it.server.address(), 8500}, {}));
+  it.listener->start([&](std::unique_ptr<env::Stream> stream) { ignored.push_back(std::move(stream)); });
+  it.backend = testing::connect(it.client, {.urls = {"https://server:8500"}, .tls = {.verify = false}});
+  CHECK_FALSE(it.get("k").ok());
+  it.world.run_for(10s);
+  REQUIRE(it.connections() == 0);
+  CHECK_FALSE(it.get("k").ok());  // the twin has no TLS
+  CHECK(it.connections() > 0);
+}
+
 TEST_CASE("one broken connection does not move the calls") {
   Twins it(true);
   REQUIRE(it.get("k").ok());

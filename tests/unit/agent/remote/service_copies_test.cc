@@ -1,0 +1,232 @@
+// The copies of a registration that moves between agents leave behind.
+
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include <catch2/catch.hpp>
+
+#include "lib/agent/remote/link.h"
+#include "lib/agent/remote/remote_agent.h"
+#include "tests/unit/agent/remote/world.h"
+
+namespace discovery::remote {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// Two separate agents, and a program that reaches them by the name "agents".
+struct TwoAgents : testing::RemoteWorld {
+  explicit TwoAgents(std::vector<std::string> urls = {"http://agents:8500"}) {
+    agent::Config config;
+    config.node_name = "two";
+    other = node::testing::make_agent(other_machine, std::move(config));
+    REQUIRE(other->start().ok());
+    resolve_to(machine.address(), other_machine.address());
+    backend = testing::connect(client, {.urls = std::move(urls)});
+    remote = std::make_unique<RemoteAgent>(client, *backend);
+    simulation.run_for(1s);
+  }
+
+  /// Machines named "agents" stand for the name's records.
+  void resolve_to(const std::string& first, const std::string& second = {}) {
+    first_record.set_address(first);
+    second_record.set_address(second.empty() ? first : second);
+  }
+  /// The first agent stays reachable, but the next connection goes to the second.
+  void switch_name() {
+    resolve_to(other_machine.address());
+    simulation.run_for(2s);  // lookups are cached
+    simulation.reset_streams(client, machine);
+  }
+
+  void add(const std::string& id, Duration lease = 1h) {
+    model::ServiceSpec spec;
+    spec.service.name = id;
+    if (lease > 0s) {
+      model::CheckSpec& check = spec.checks.emplace_back();
+      check.id = "lease:" + id;
+      check.ttl = lease;
+      check.status = "passing";
+    }
+    REQUIRE(wait_for(remote->register_service(spec, {})).ok());
+  }
+  std::size_t services_at(node::AgentStack& stack) {
+    return wait_for(stack.parts().local->services("", {}))->size();
+  }
+  /// As "first second".
+  std::string counts() {
+    return std::to_string(services_at(*agent)) + " " + std::to_string(services_at(*other));
+  }
+  /// Waits as a program that exits does.
+  bool settles_within(Duration limit) {
+    const auto is_settled = std::make_shared<bool>(false);
+    backend->link().when_settled([is_settled] { *is_settled = true; });
+    return run_until([&] { return *is_settled; }, limit);
+  }
+
+  env::SimEnv& other_machine = simulation.add_env("other");
+  env::SimEnv& spare_machine = simulation.add_env("spare");
+  env::SimEnv& first_record = simulation.add_env("agents");
+  env::SimEnv& second_record = simulation.add_env("agents");
+  std::unique_ptr<node::AgentStack> other;
+  std::unique_ptr<RemoteAgent> remote;
+};
+
+TEST_CASE("a move between the addresses of a name leaves no copy") {
+  const Duration lease = GENERATE(Duration(0s), Duration(1h));
+  const Duration outage = GENERATE(Duration(30s), Duration(10min));
+  const bool deregisters = GENERATE(false, true);
+  CAPTURE(lease, outage, deregisters);
+  TwoAgents it;
+  it.add("web", lease);
+  it.simulation.block(it.client, it.machine);
+  it.simulation.run_for(outage);
+  REQUIRE(it.counts() == "1 1");
+  if (deregisters) {
+    REQUIRE(it.wait_for(it.remote->deregister_service("web", {})).ok());
+    CHECK(it.settles_within(100ms));  // an exit does not wait for an agent that has failed
+  }
+  it.simulation.unblock(it.client, it.machine);
+  it.simulation.run_for(15s);
+  CHECK(it.counts() == (deregisters ? "0 0" : "0 1"));
+}
+
+TEST_CASE("a copy is removed from an address that the name has just lost") {
+  TwoAgents it;
+  it.add("web");
+  it.switch_name();
+  it.simulation.run_for(10s);
+  CHECK(it.counts() == "0 1");
+}
+
+TEST_CASE("an exit right after a move removes the copies at the previous agent") {
+  const Duration delay = GENERATE(Duration(0s), Duration(100ms));
+  CAPTURE(delay);
+  TwoAgents it;
+  for (const char* id : {"a", "b", "c"}) it.add(id);
+  it.switch_name();
+  it.simulation.run_for(delay);
+  for (const char* id : {"c", "b", "a"})
+    it.remote->deregister_service(id, {}).then([](const Result<Unit>&) {});
+  it.simulation.run_for(1us);
+  REQUIRE(it.settles_within(1s));
+  it.remote.reset();
+  CHECK(it.counts() == "0 0");
+}
+
+TEST_CASE("an address that its name has lost gets no requests after a minute") {
+  TwoAgents it;
+  it.add("web");
+  it.simulation.block(it.client, it.machine);
+  it.resolve_to(it.other_machine.address());
+  it.simulation.run_for(2min);
+  it.stop_agent();
+  int connections = 0;
+  const auto stranger = std::move(*it.machine.listen({it.machine.address(), 8500}, {}));
+  stranger->start([&](const std::unique_ptr<env::Stream>&) { ++connections; });
+  it.simulation.unblock(it.client, it.machine);
+  it.simulation.run_for(5min);
+  CHECK(connections == 0);
+  CHECK(std::ranges::count_if(it.client.log_lines(), [&](const env::SimLogLine& line) {
+          return line.level == Level::kWarn && line.message.contains("from " + it.machine.address());
+        }) == 1);
+}
+
+TEST_CASE("a copy is removed from the agent of a previous URL at its new address") {
+  TwoAgents it({"http://agents:8500", "http://other:8500"});
+  it.resolve_to(it.machine.address());
+  it.add("web");
+  it.simulation.block(it.client, it.machine);
+  it.simulation.run_for(30s);
+  REQUIRE(it.counts() == "1 1");
+
+  // Another agent gets the copy, as if it had the first one's data directory.
+  const auto successor = node::testing::make_agent(it.spare_machine, {});
+  REQUIRE(successor->start().ok());
+  model::ServiceSpec copy;
+  copy.service.name = "web";
+  model::CheckSpec& lease = copy.checks.emplace_back();
+  lease.id = "lease:web";
+  lease.ttl = 1h;
+  lease.notes = it.wait_for(it.remote->checks("", {}))->at(0)->notes.str();
+  REQUIRE(it.wait_for(successor->parts().local->register_service(copy, {})).ok());
+  it.resolve_to(it.spare_machine.address());
+  it.simulation.run_for(2min);
+  CHECK(it.services_at(*successor) == 0);
+  CHECK(it.services_at(*it.other) == 1);
+}
+
+TEST_CASE("a move between two addresses of one agent never removes the registration") {
+  TwoAgents it;
+  agent::Config config;
+  config.dev_mode = true;
+  config.node_name = "local";
+  config.node_id = "8d85027d-1b8b-63af-a8a8-08c1179ed0a4";
+  config.bind_addr = it.client.address();
+  config.client_addr = {"0.0.0.0"};
+  const auto local =
+      std::move(*node::AgentStack::create(it.client, std::move(config), {.dns_over_udp = false}));
+  REQUIRE(local->start().ok());
+  const auto move_to = [&](const std::string& address) {
+    it.resolve_to(address);
+    it.simulation.run_for(2s);
+    it.simulation.reset_streams(it.client, it.machine);
+    it.simulation.reset_streams(it.client, it.client);
+    REQUIRE(it.wait_for(it.remote->fetch_self({}))->node_name == "local");
+  };
+  move_to("127.0.0.1");
+  it.add("web");
+  testing::Seen seen;
+  const auto watch = local->parts().backend->watch(testing::health_of("web"), {}, seen);
+  it.simulation.run_for(1s);
+  REQUIRE(seen.rows() == 1);
+  seen.answers.clear();
+
+  move_to("127.0.0.2");
+  it.simulation.run_for(2min);
+  CHECK(seen.answers.empty());
+  CHECK(it.services_at(*local) == 1);
+  it.remote.reset();
+}
+
+TEST_CASE("a copy that another process has replaced stays") {
+  TwoAgents it;
+  it.add("web");
+  it.simulation.block(it.client, it.machine);
+  it.simulation.run_for(30s);
+  model::ServiceSpec replacement;
+  replacement.service.name = "web";
+  replacement.replace_existing_checks = true;
+  REQUIRE(it.wait_for(it.agent->parts().local->register_service(replacement, {})).ok());
+  REQUIRE(it.wait_for(it.remote->deregister_service("web", {})).ok());
+  it.simulation.unblock(it.client, it.machine);
+  it.simulation.run_for(1min);
+  CHECK(it.counts() == "1 0");
+}
+
+TEST_CASE("a registration whose response is lost is removed after a move") {
+  const bool shares_name = GENERATE(false, true);
+  CAPTURE(shares_name);
+  using Urls = std::vector<std::string>;
+  TwoAgents it(shares_name ? Urls{"http://agents:8500"} : Urls{"http://server:8500", "http://other:8500"});
+  it.simulation.set_link(it.client, it.machine, {.min_delay = 50ms, .max_delay = 50ms});
+  model::ServiceSpec spec;
+  spec.service.name = "web";
+  model::CheckSpec& lease = spec.checks.emplace_back();
+  lease.id = "lease:web";
+  lease.ttl = 1h;
+  it.remote->register_service(spec, {}).then([](const Result<Unit>&) {});
+  while (it.services_at(*it.agent) == 0) it.simulation.run_for(1ms);
+  it.simulation.block(it.client, it.machine);
+  it.simulation.reset_streams(it.client, it.machine);
+  it.simulation.run_for(30s);
+  REQUIRE(it.counts() == "1 1");
+  it.simulation.unblock(it.client, it.machine);
+  it.simulation.run_for(15s);
+  CHECK(it.counts() == "0 1");
+}
+
+}  // namespace
+}  // namespace discovery::remote
