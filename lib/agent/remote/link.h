@@ -60,6 +60,8 @@ class Link {
   void end_change();
 
   bool up() const noexcept { return state_ != State::kDown; }
+  /// When an agent last responded.
+  Duration heard_at() const noexcept { return heard_at_; }
   /// Why it is not up.
   const Status& why_down() const noexcept { return why_; }
   /// There is reason to doubt that the agent answers: finds out, and tells the observers.

@@ -75,7 +75,9 @@ Result<ObservedService> read_owner(const Ending& ending, const std::string& serv
   }
   for (const model::CheckPtr& check : checks) {
     seen.checks[check->check_id.str()] = check->status.str();
-    if (check->check_id.view() == lease) seen.owner = owner_by_lease(*check, claim);
+    if (check->check_id.view() != lease) continue;
+    seen.owner = owner_by_lease(*check, claim);
+    seen.is_latest = base::trim(check->notes.view()) == claim.notes;
   }
   return seen;
 }

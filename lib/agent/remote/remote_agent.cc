@@ -201,10 +201,8 @@ class RemoteAgent::Impl final : public std::enable_shared_from_this<Impl>, priva
   Duration now() const { return link_.env().clock().monotonic(); }
 
   ServiceCopies::Intent intent(const std::string& id) const {
-    using enum ServiceCopies::Intent;
     const auto found = services_.find(id);
-    if (found == services_.end()) return kGone;
-    return found->second.desired() != nullptr ? kRegistered : kChanging;
+    return found == services_.end() ? ServiceCopies::Intent::kGone : found->second.intent();
   }
 
   ServiceReconciler& reconciler(const std::string& id) {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "lib/agent/remote/agent_requests.h"
-#include "lib/foundation/base/strings.h"
+#include "lib/foundation/base/retry.h"
 #include "lib/model/catalog/agentless.h"
 
 namespace discovery::remote {
@@ -13,16 +13,64 @@ ServiceCopies::ServiceCopies(Link& link, std::function<Intent(const std::string&
                              std::function<void(const std::string&)> verify)
     : link_(link), intent_(std::move(intent)), verify_(std::move(verify)), dialer_(link.env()) {}
 
-void ServiceCopies::note_present(const AgentAddress& agent, const std::string& id, Copy copy) {
+ServiceCopies::Holder& ServiceCopies::track(const AgentAddress& agent) {
+  if (!timer_) {
+    timer_ = link_.env().make_timer();
+    sweep_later();
+  }
+  const auto [entry, is_new] = holders_.try_emplace(agent);
+  if (is_new || agent == in_use()) entry->second.used_at = now();
+  return entry->second;
+}
+
+void ServiceCopies::note_sent(const AgentAddress& agent, const std::string& id, const std::string& token,
+                              const Claim& claim) {
   if (!link_.connections().has_alternatives()) return;
-  holders_[agent].copies.insert_or_assign(id, std::move(copy));
-  if (timer_) return;
-  timer_ = link_.env().make_timer();
-  sweep_later();
+  track(agent).copies.try_emplace(id, Copy{.token = token}).first->second.claim = claim;
+}
+
+void ServiceCopies::note_read(const AgentAddress& agent, const std::string& id, const std::string& token,
+                              const Claim& claim, const std::string& node) {
+  if (!link_.connections().has_alternatives()) return;
+  track(agent)
+      .copies.try_emplace(id, Copy{.token = token, .claim = claim, .was_found = true})
+      .first->second.node = node;
 }
 
 void ServiceCopies::note_absent(const AgentAddress& agent, const std::string& id) {
   if (const auto holder = holders_.find(agent); holder != holders_.end()) holder->second.copies.erase(id);
+}
+
+void ServiceCopies::set_token(const std::string& id, const std::string& token) {
+  for (auto& [agent, holder] : holders_) {
+    if (const auto copy = holder.copies.find(id); copy != holder.copies.end()) copy->second.token = token;
+  }
+}
+
+const ServiceCopies::Copy* ServiceCopies::find(const AgentAddress& agent, const std::string& id) const {
+  const auto holder = holders_.find(agent);
+  if (holder == holders_.end()) return nullptr;
+  const auto copy = holder->second.copies.find(id);
+  return copy == holder->second.copies.end() ? nullptr : &copy->second;
+}
+
+bool ServiceCopies::is_shared(const AgentAddress& first, const AgentAddress& second,
+                              const std::string& id) const {
+  const Copy* const one = find(first, id);
+  const Copy* const other = find(second, id);
+  if (one == nullptr || other == nullptr) return false;
+  const std::string node = one->node.value_or(""), other_node = other->node.value_or("");
+  if (!node.empty() && !other_node.empty() && node != other_node) return false;
+  // Equal names prove nothing, because the agents may be in different clusters.
+  return one->was_found || other->was_found || (node == model::kAgentlessNode && other_node == node);
+}
+
+bool ServiceCopies::is_leftover(const AgentAddress& agent, const std::string& id) const {
+  const Intent intent = intent_(id);
+  if (intent == Intent::kGone) return true;
+  if (intent == Intent::kMoving || agent == in_use()) return false;
+  return intent == Intent::kWithdrawing ||
+         (link_.up() && find(in_use(), id) != nullptr && !is_shared(agent, in_use(), id));
 }
 
 void ServiceCopies::remove_everywhere(const std::string& id) {
@@ -33,53 +81,39 @@ void ServiceCopies::remove_everywhere(const std::string& id) {
   }
 }
 
-const ServiceCopies::Copy* ServiceCopies::copy_in_use(const std::string& id) const {
-  const auto holder = holders_.find(in_use());
-  if (holder == holders_.end()) return nullptr;
-  const auto copy = holder->second.copies.find(id);
-  return copy == holder->second.copies.end() ? nullptr : &copy->second;
-}
-
-bool ServiceCopies::is_leftover(const AgentAddress& agent, const std::string& id) const {
-  const Intent intent = intent_(id);
-  if (agent == in_use()) return intent == Intent::kGone;
-  return intent != Intent::kRegistered || (link_.up() && copy_in_use(id) != nullptr);
-}
-
-/// Whether it is the registration in use: agentless servers share one, and an agent can have several
-/// addresses. Those of different URLs may be in different clusters, where equal node names mean nothing.
-bool ServiceCopies::is_shared(const AgentAddress& agent, const std::string& id, const Copy& copy) const {
-  const Copy* const used = copy_in_use(id);
-  return agent != in_use() && used != nullptr && copy.node && !copy.node->empty() &&
-         copy.node == used->node && (agent.url == in_use().url || copy.node == model::kAgentlessNode);
-}
-
 void ServiceCopies::sweep_later() {
   timer_->start(kInterval, [this] {
     sweep_later();
-    std::erase_if(holders_,
-                  [](const auto& each) { return each.second.copies.empty() && !each.second.request; });
+    forget_agents();
     for (const auto& [agent, holder] : holders_) sweep(agent);
   });
 }
 
+void ServiceCopies::forget_agents() {
+  std::erase_if(holders_,
+                [](const auto& each) { return each.second.copies.empty() && !each.second.is_busy(); });
+  while (holders_.size() > kMaxAgents) {
+    const auto oldest =
+        std::ranges::min_element(holders_, {}, [](const auto& each) { return each.second.used_at; });
+    allow_exit(oldest->second);
+    holders_.erase(oldest);
+  }
+}
+
 void ServiceCopies::sweep(const AgentAddress& agent) {
   Holder& holder = holders_.at(agent);
-  if (holder.request || holder.lookup) return;
-  holder.connections.reset();  // the certificates may have changed
-  if (agent == in_use()) {
-    holder.tried_since.reset();
+  if (agent == in_use() && link_.up()) {
+    holder.used_at = std::max(holder.used_at, link_.heard_at());
+    holder.replaced_by.clear();
     holder.is_unreachable = false;
-    return remove_next(agent, {});
   }
-  std::erase_if(holder.copies, [&](const auto& each) { return is_shared(agent, each.first, each.second); });
+  if (holder.is_busy() || now() < holder.paused_until) return;
+  holder.connections.reset();  // the certificates may have changed
   if (std::ranges::none_of(holder.copies, [&](const auto& each) { return is_leftover(agent, each.first); }))
     return;
-  const Duration now = link_.env().clock().monotonic();
-  if (!holder.tried_since) holder.tried_since = now;
   const ServerUrl& url = link_.connections().url(agent);
-  if (now - *holder.tried_since < kAddressGrace || !url.has_name() || agent.address.empty())
-    return remove_next(agent, {});
+  if (!url.has_name() || now() - holder.used_at < kAddressGrace) return remove_next(agent, {});
+  delay_exit(holder);
   holder.lookup = dialer_.find(url.host, link_.options().limits.connect_timeout,
                                std::bind_front(&ServiceCopies::on_addresses, this, agent));
 }
@@ -88,17 +122,20 @@ void ServiceCopies::on_addresses(const AgentAddress& agent,
                                  const Result<health::Dialer::Addresses>& addresses) {
   Holder& holder = holders_.at(agent);
   const auto finished = std::move(holder.lookup);
-  if (!addresses.ok() || agent == in_use()) return;
-  if (std::ranges::find(*addresses, agent.address) != addresses->end()) return remove_next(agent, {});
-  if (agent.url != in_use().url) {
-    holders_[{.url = agent.url}].copies.merge(holder.copies);  // the agent may have a new address
-  } else {
-    link_.env().log().write(Level::kWarn, "remote",
-                            "giving up on removing " + std::to_string(holder.copies.size()) +
-                                " service(s) from " + agent.address + ", which is no longer an address of " +
-                                base::go_quote(link_.connections().url(agent).host));
+  if (!addresses.ok()) return allow_exit(holder);
+  if (std::ranges::find(*addresses, agent.address) != addresses->end()) {
+    holder.replaced_by.clear();
+    return remove_next(agent, {});
   }
-  holder.copies.clear();
+  allow_exit(holder);
+  holder.paused_until = now() + kSlowInterval;
+  if (holder.replaced_by.empty()) warn(agent, "the name no longer has this address");
+  const bool is_news = std::exchange(holder.replaced_by, *addresses) != *addresses;
+  // The agent of a previous URL may have a new address. A read shows whether the copies are there.
+  const bool has_one = std::ranges::count(*addresses, addresses->front()) == std::ssize(*addresses);
+  if (!is_news || !has_one || agent.url == in_use().url) return;
+  for (const auto& [id, copy] : holder.copies)
+    note_sent({agent.url, addresses->front()}, id, copy.token, copy.claim);
 }
 
 void ServiceCopies::remove_next(const AgentAddress& agent, const std::string& after) {
@@ -106,26 +143,24 @@ void ServiceCopies::remove_next(const AgentAddress& agent, const std::string& af
   if (after.empty()) holder.needs_another_pass = false;
   const auto copy = std::find_if(holder.copies.upper_bound(after), holder.copies.end(),
                                  [&](const auto& entry) { return is_leftover(agent, entry.first); });
-  const bool goes_on = after.empty() || !holder.is_unreachable;
-  if (goes_on && copy != holder.copies.end()) {
-    return send(agent, copy->second.token, owner_request(copy->first),
-                std::bind_front(&ServiceCopies::on_read, this, agent, copy->first));
-  }
-  if (goes_on && holder.needs_another_pass) return remove_next(agent, {});
-  if (std::exchange(holder.is_awaited, false)) link_.end_change();
+  if (copy == holder.copies.end())
+    return holder.needs_another_pass ? remove_next(agent, {}) : allow_exit(holder);
+  send(agent, copy->second.token, owner_request(copy->first),
+       std::bind_front(&ServiceCopies::on_read, this, agent, copy->first));
 }
 
 void ServiceCopies::on_read(const AgentAddress& agent, const std::string& id, const Ending& ending) {
   auto& copies = holders_.at(agent).copies;
   const auto copy = copies.find(id);
-  if (copy == copies.end() || !is_leftover(agent, id)) return remove_next(agent, id);
+  if (copy == copies.end()) return remove_next(agent, id);
   const Result<ObservedService> seen = read_owner(ending, id, copy->second.claim);
-  if (!seen.ok()) return remove_next(agent, id);
-  copy->second.node = seen->node;
-  if (seen->owner != Owner::kSelf || is_shared(agent, id, copy->second)) {
+  if (!seen.ok()) return on_failed(agent, id, seen.status());
+  if (seen->owner == Owner::kSelf) copy->second.node = seen->node;
+  if (!is_leftover(agent, id)) return remove_next(agent, id);
+  if (seen->owner != Owner::kSelf) {
     copies.erase(copy);
-  } else if (intent_(id) == Intent::kRegistered && !copy_in_use(id)->node) {
-    verify_(id);  // the next pass knows whether the agent in use has the service, and on which node
+  } else if (intent_(id) == Intent::kAtAgentInUse && !find(in_use(), id)->node) {
+    verify_(id);  // the next pass knows whether the registration is shared
   } else {
     return send(agent, copy->second.token, deregister_request(true, id),
                 std::bind_front(&ServiceCopies::on_removed, this, agent, id));
@@ -135,9 +170,20 @@ void ServiceCopies::on_read(const AgentAddress& agent, const std::string& id, co
 
 void ServiceCopies::on_removed(const AgentAddress& agent, const std::string& id, const Ending& ending) {
   const Status status = change_result(ending);
-  if (status.ok() || status.code() == Code::kNotFound) note_absent(agent, id);
-  // Both addresses may lead to one agent, so the removed copy may have been the only one.
+  // Both addresses may lead to one agent after all, so the removed copy may have been the only one.
   if (status.ok() || status.code() == Code::kUnknownOutcome) verify_(id);
+  if (!status.ok() && status.code() != Code::kNotFound) return on_failed(agent, id, status);
+  note_absent(agent, id);
+  remove_next(agent, id);
+}
+
+void ServiceCopies::on_failed(const AgentAddress& agent, const std::string& id, const Status& failure) {
+  Holder& holder = holders_.at(agent);
+  if (holder.is_unreachable) return allow_exit(holder);
+  if (base::is_rejection(failure)) {
+    holder.paused_until = now() + kSlowInterval;
+    if (!std::exchange(holder.has_refused, true)) warn(agent, failure.message());
+  }
   remove_next(agent, id);
 }
 
@@ -148,13 +194,32 @@ void ServiceCopies::send(const AgentAddress& agent, const std::string& token, Re
   const std::string& sent_token = token.empty() ? link_.options().token : token;
   if (!sent_token.empty()) request.message.headers.add("X-Consul-Token", sent_token);
   if (!holder.connections) holder.connections = link_.connections().to(agent);
-  if (!holder.is_unreachable && !std::exchange(holder.is_awaited, true)) link_.begin_change();
+  delay_exit(holder);
   holder.request = holder.connections->send(std::move(request),
                                             [&holder, done = std::move(done)](Ending&& ending) mutable {
                                               holder.request.reset();
                                               holder.is_unreachable = !ending.response.ok();
                                               done(std::move(ending));
                                             });
+}
+
+void ServiceCopies::delay_exit(Holder& holder) {
+  if (holder.is_unreachable) return;
+  if (!holder.exit_timer) {
+    holder.exit_timer = link_.env().make_timer();
+    link_.begin_change();
+  }
+  holder.exit_timer->start(kExitTimeout, [this, &holder] { allow_exit(holder); });
+}
+
+void ServiceCopies::allow_exit(Holder& holder) {
+  if (const auto timer = std::move(holder.exit_timer)) link_.end_change();
+}
+
+void ServiceCopies::warn(const AgentAddress& agent, const std::string& problem) const {
+  link_.env().log().write(Level::kWarn, "remote",
+                          "cannot remove services from the previous agent at " + agent.address + " (" +
+                              link_.connections().url(agent).text + "), retrying: " + problem);
 }
 
 }  // namespace discovery::remote

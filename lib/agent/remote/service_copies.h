@@ -1,6 +1,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -22,51 +23,73 @@ class ServiceCopies {
  public:
   /// How often agents with leftover copies are tried.
   static constexpr Duration kInterval = std::chrono::seconds(3);
-  /// How long an address is tried without a lookup. Requests carry the token, and an address that its name
-  /// no longer has may be given to another host.
+  /// The same after a refusal, and for the lookup of a name that has lost the address.
+  static constexpr Duration kSlowInterval = std::chrono::seconds(15);
+  /// How long after its last use an address is tried without a lookup. Requests carry the token, and an
+  /// address that its name no longer has may be given to another host.
   static constexpr Duration kAddressGrace = std::chrono::minutes(1);
+  /// How long Link::when_settled() waits for each response of a previous agent.
+  static constexpr Duration kExitTimeout = std::chrono::milliseconds(500);
+  /// Beyond this number, the agent that was used longest ago is forgotten.
+  static constexpr std::size_t kMaxAgents = 32;
 
-  /// What the program wants for a service ID.
+  /// Where a service should be.
   enum class Intent : std::uint8_t {
-    kRegistered,
-    kChanging,  ///< not registered, and its ServiceReconciler still updates the agent in use
-    kGone,
-  };
-  struct Copy {
-    std::string token{};  ///< that has registered it; empty: the default token
-    Claim claim{};
-    std::optional<std::string> node{};  ///< ObservedService::node, if a read has shown the copy
+    kAtAgentInUse,  ///< which has its current definition
+    kMoving,        ///< the agent in use does not have that yet, so every copy stays
+    kWithdrawing,   ///< nowhere; a ServiceReconciler is responsible for the agent in use
+    kGone,          ///< nowhere
   };
 
   /// `verify` has a service compared with the agent in use.
   ServiceCopies(Link& link, std::function<Intent(const std::string&)> intent,
                 std::function<void(const std::string&)> verify);
 
-  /// The agent has the service, or may have it.
-  void note_present(const AgentAddress& agent, const std::string& id, Copy copy);
+  /// The agent may have received a registration, with `token` or else the default token.
+  void note_sent(const AgentAddress& agent, const std::string& id, const std::string& token,
+                 const Claim& claim);
+  /// A read has shown this process's registration, on ObservedService::node.
+  void note_read(const AgentAddress& agent, const std::string& id, const std::string& token,
+                 const Claim& claim, const std::string& node);
   void note_absent(const AgentAddress& agent, const std::string& id);
-  /// Removes a deregistered service from the other agents now. Link::when_settled() waits for those that have
-  /// not failed to respond before.
+  /// An agent has accepted this token for the service, so it replaces those of all copies.
+  void set_token(const std::string& id, const std::string& token);
+
+  /// Whether both show one and the same registration, as agentless servers and the addresses of one agent do.
+  bool is_shared(const AgentAddress& first, const AgentAddress& second, const std::string& id) const;
+  /// Removes a deregistered service from the other agents now, except those that have failed to respond.
   void remove_everywhere(const std::string& id);
 
  private:
+  struct Copy {
+    std::string token{};
+    Claim claim{};
+    std::optional<std::string> node{};  ///< unset until a read has shown the copy
+    bool was_found = false;             ///< by a read, although no registration was sent to this address
+  };
   struct Holder {
     std::map<std::string, Copy> copies;  ///< by service ID
-    std::optional<Duration> tried_since;
-    bool is_unreachable = false;  ///< by the latest request
-    bool is_awaited = false;      ///< by Link::when_settled()
+    Duration used_at{};
+    Duration paused_until{};
+    health::Dialer::Addresses replaced_by;  ///< empty unless the name has lost this address
+    bool is_unreachable = false;            ///< by the latest request
     bool needs_another_pass = false;
+    bool has_refused = false;  ///< which is logged once
     std::unique_ptr<health::Dialer::Attempt> lookup;
     std::unique_ptr<Connections> connections;
     std::unique_ptr<Connections::Ticket> request;  ///< in flight
+    std::unique_ptr<env::Timer> exit_timer;        ///< set while Link::when_settled() waits for this agent
+
+    bool is_busy() const noexcept { return request || lookup; }
   };
 
   const AgentAddress& in_use() const { return link_.connections().current(); }
-  /// Null unless the agent in use may have the service.
-  const Copy* copy_in_use(const std::string& id) const;
+  Duration now() const { return link_.env().clock().monotonic(); }
+  Holder& track(const AgentAddress& agent);
+  const Copy* find(const AgentAddress& agent, const std::string& id) const;
   bool is_leftover(const AgentAddress& agent, const std::string& id) const;
-  bool is_shared(const AgentAddress& agent, const std::string& id, const Copy& copy) const;
   void sweep_later();
+  void forget_agents();
   void sweep(const AgentAddress& agent);
   void on_addresses(const AgentAddress& agent, const Result<health::Dialer::Addresses>& addresses);
   /// Removes the first leftover whose ID is greater than `after`, then the next, while the agent responds.
@@ -74,7 +97,11 @@ class ServiceCopies {
   /// Skips a copy that another process has replaced.
   void on_read(const AgentAddress& agent, const std::string& id, const Ending& ending);
   void on_removed(const AgentAddress& agent, const std::string& id, const Ending& ending);
+  void on_failed(const AgentAddress& agent, const std::string& id, const Status& failure);
   void send(const AgentAddress& agent, const std::string& token, Request request, Connections::Done done);
+  void delay_exit(Holder& holder);
+  void allow_exit(Holder& holder);
+  void warn(const AgentAddress& agent, const std::string& problem) const;
 
   Link& link_;
   const std::function<Intent(const std::string&)> intent_;

@@ -69,13 +69,24 @@ void ServiceReconciler::on_added(model::ServiceSpec spec, const std::string& tok
   owner_ = Owner::kSelf;
 }
 
-/// An agent that has not responded may have the service too, but only a lease can show whose it is.
 void ServiceReconciler::note_registration(const Status& status, const std::string& token,
                                           const Claim& claim) {
-  for (const AgentAddress& agent : sent_to_) {
-    const bool has_responded = &agent == &sent_to_.back() && status.code() != Code::kUnknownOutcome;
-    if (has_responded ? status.ok() : !claim.notes.empty()) copies_.note_present(agent, id_, {token, claim});
-  }
+  if (sent_to_.empty()) return;
+  const bool is_refused = !status.ok() && status.code() != Code::kUnknownOutcome;
+  unconfirmed_.insert(sent_to_.begin(), sent_to_.end() - (is_refused ? 1 : 0));
+  // Without a lease, a copy cannot be told from another process's, which a failed call must leave alone.
+  if (!status.ok() && claim.notes.empty() && !desired_) return;
+  for (const AgentAddress& agent : std::exchange(unconfirmed_, {}))
+    copies_.note_sent(agent, id_, token, claim);
+  if (!status.ok()) return;
+  copies_.set_token(id_, token);
+  home_ = sent_to_.back();
+}
+
+ServiceCopies::Intent ServiceReconciler::intent() const {
+  using enum ServiceCopies::Intent;
+  if (!desired_ || owner_ == Owner::kSuccessor) return kWithdrawing;
+  return home_ == link_.connections().current() ? kAtAgentInUse : kMoving;
 }
 
 void ServiceReconciler::set_maintenance(std::optional<std::string> reason, const Call& call, Done done) {
@@ -96,7 +107,7 @@ void ServiceReconciler::change_maintenance(const std::optional<std::string>& rea
   write(maintenance_request(id_, reason.has_value(), reason.value_or("")), call,
         [this, reason](const Status& status) {
           if (status.ok() || status.code() == Code::kUnknownOutcome)
-            desired_->set_maintenance(reason, status.ok());
+            desired_->set_maintenance(reason, is_applied(status));
           finish_call(status);
         });
 }
@@ -206,8 +217,9 @@ void ServiceReconciler::reconcile() {
   if (!step) return settle();
   write(std::move(step->request), step->part.empty() ? patient : quick,
         [this, part = step->part](const Status& status) {
-          desired_->note_result(part, status.ok());
           if (part.empty()) note_registration(status, token_, claim_);
+          desired_->note_result(part, is_applied(status));
+          needs_read_ |= !is_applied(status);
           finish_step(status);
         });
 }
@@ -217,17 +229,31 @@ void ServiceReconciler::read(const Call& call, Next next) {
     Result<ObservedService> seen = read_owner(ending, id_, claim_);
     needs_read_ = !seen.ok();
     if (!seen.ok()) return next(seen.status());
-    const bool changed = std::exchange(owner_, seen->owner) != seen->owner;
-    if (!desired_) return next({});
-    if (changed && owner_ == Owner::kSuccessor)
-      log(Level::kInfo,
-          "another process has registered the service ID; this process leaves it alone while that one runs");
-    if (changed && owner_ == Owner::kNobody) log(Level::kInfo, "the agent has lost it; registering it again");
-    owner_ == Owner::kSelf ? copies_.note_present(sent_to_.back(), id_, {token_, claim_, seen->node})
-                           : copies_.note_absent(sent_to_.back(), id_);
-    desired_->observe(*std::move(seen), now());
+    on_read(*std::move(seen));
     next({});
   });
+}
+
+void ServiceReconciler::on_read(ObservedService seen) {
+  const bool changed = std::exchange(owner_, seen.owner) != seen.owner;
+  if (!desired_) return;
+  if (changed && owner_ == Owner::kSuccessor)
+    log(Level::kInfo,
+        "another process has registered the service ID; this process leaves it alone while that one runs");
+  if (changed && owner_ == Owner::kNobody) log(Level::kInfo, "the agent has lost it; registering it again");
+  const AgentAddress& agent = sent_to_.back();
+  owner_ == Owner::kSelf ? copies_.note_read(agent, id_, token_, claim_, seen.node)
+                         : copies_.note_absent(agent, id_);
+  if (owner_ == Owner::kSelf && agent != home_) {
+    if (!copies_.is_shared(agent, home_, id_)) {
+      seen.owner = Owner::kPredecessor;  // a copy from before a move, which has missed all later changes
+    } else if (seen.is_latest) {
+      home_ = agent;
+    } else {
+      desired_->register_again();
+    }
+  }
+  desired_->observe(std::move(seen), now());
 }
 
 void ServiceReconciler::write(Request request, const Call& call, Next next) {

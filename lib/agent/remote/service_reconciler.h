@@ -4,6 +4,7 @@
 #include <list>
 #include <memory>
 #include <optional>
+#include <set>
 #include <stop_token>
 #include <string>
 #include <vector>
@@ -54,6 +55,7 @@ class ServiceReconciler final : private Link::Observer {
   void remove_check(const std::string& check, Done done);
   /// @}
 
+  ServiceCopies::Intent intent() const;
   bool is_removing() const noexcept { return removing_since_.has_value(); }
   /// Compares with the agent's state now.
   void verify();
@@ -78,10 +80,13 @@ class ServiceReconciler final : private Link::Observer {
   void advance();
   void on_added(model::ServiceSpec spec, const std::string& token, const Status& status);
   void note_registration(const Status& status, const std::string& token, const Claim& claim);
+  /// A change that a move has taken to an old copy must be repeated.
+  bool is_applied(const Status& status) const { return status.ok() && sent_to_.back() == home_; }
   void change_maintenance(const std::optional<std::string>& reason, const Call& call);
   void deregister(const Call& call, Next next);
   void reconcile();
   void read(const Call& call, Next next);
+  void on_read(ObservedService seen);
   void write(Request request, const Call& call, Next next);
   void send(Request request, const Call& call, Connections::Done done);
   void finish_call(const Status& status);
@@ -99,8 +104,10 @@ class ServiceReconciler final : private Link::Observer {
   std::string token_;  ///< empty: the default token
   std::optional<DesiredService> desired_;
   std::optional<Duration> removing_since_;
-  Owner owner_ = Owner::kNobody;       ///< by the latest read
-  std::vector<AgentAddress> sent_to_;  ///< by the latest request; a response comes from the last one
+  Owner owner_ = Owner::kNobody;        ///< by the latest read
+  std::vector<AgentAddress> sent_to_;   ///< by the latest request; a response comes from the last one
+  std::set<AgentAddress> unconfirmed_;  ///< may have a registration that `copies_` does not know
+  AgentAddress home_;  ///< the agent that has received the changes since the latest registration
   Duration step_began_{};
   bool undo_again_ = false;  ///< at `recheck_at_`
   bool needs_read_ = false;

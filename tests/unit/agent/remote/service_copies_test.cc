@@ -18,9 +18,9 @@ using namespace std::chrono_literals;
 
 /// Two separate agents, and a program that reaches them by the name "agents".
 struct TwoAgents : testing::RemoteWorld {
-  explicit TwoAgents(std::vector<std::string> urls = {"http://agents:8500"}) {
+  explicit TwoAgents(std::vector<std::string> urls = {"http://agents:8500"}, std::string other_node = "two") {
     agent::Config config;
-    config.node_name = "two";
+    config.node_name = std::move(other_node);
     other = node::testing::make_agent(other_machine, std::move(config));
     REQUIRE(other->start().ok());
     resolve_to(machine.address(), other_machine.address());
@@ -34,11 +34,11 @@ struct TwoAgents : testing::RemoteWorld {
     first_record.set_address(first);
     second_record.set_address(second.empty() ? first : second);
   }
-  /// The first agent stays reachable, but the next connection goes to the second.
-  void switch_name() {
-    resolve_to(other_machine.address());
+  /// Both stay reachable, but the next connection goes to `to`.
+  void switch_name(const env::SimEnv& from, const env::SimEnv& to) {
+    resolve_to(to.address());
     simulation.run_for(2s);  // lookups are cached
-    simulation.reset_streams(client, machine);
+    simulation.reset_streams(client, from);
   }
 
   void add(const std::string& id, Duration lease = 1h) {
@@ -96,7 +96,7 @@ TEST_CASE("a move between the addresses of a name leaves no copy") {
 TEST_CASE("a copy is removed from an address that the name has just lost") {
   TwoAgents it;
   it.add("web");
-  it.switch_name();
+  it.switch_name(it.machine, it.other_machine);
   it.simulation.run_for(10s);
   CHECK(it.counts() == "0 1");
 }
@@ -106,32 +106,114 @@ TEST_CASE("an exit right after a move removes the copies at the previous agent")
   CAPTURE(delay);
   TwoAgents it;
   for (const char* id : {"a", "b", "c"}) it.add(id);
-  it.switch_name();
+  it.switch_name(it.machine, it.other_machine);
+  // The removal of one service is under way when the others are deregistered.
+  it.simulation.set_link(it.client, it.machine, {.min_delay = 20ms, .max_delay = 20ms});
   it.simulation.run_for(delay);
-  for (const char* id : {"c", "b", "a"})
-    it.remote->deregister_service(id, {}).then([](const Result<Unit>&) {});
-  it.simulation.run_for(1us);
+  for (const char* id : {"c", "b", "a"}) REQUIRE(it.wait_for(it.remote->deregister_service(id, {})).ok());
   REQUIRE(it.settles_within(1s));
   it.remote.reset();
   CHECK(it.counts() == "0 0");
 }
 
-TEST_CASE("an address that its name has lost gets no requests after a minute") {
+TEST_CASE("an exit waits only briefly for an agent that has just fallen silent") {
+  TwoAgents it;
+  it.add("web");
+  it.simulation.block(it.client, it.machine);
+  REQUIRE(it.run_until(
+      [&] { return it.backend->link().connections().current().address == it.other_machine.address(); }));
+  REQUIRE(it.wait_for(it.remote->deregister_service("web", {})).ok());
+  CHECK(it.settles_within(600ms));
+}
+
+TEST_CASE("an address that its name has lost gets no requests a minute after its last use") {
+  const std::string delay = GENERATE("none", "outage", "pause");
+  CAPTURE(delay);
   TwoAgents it;
   it.add("web");
   it.simulation.block(it.client, it.machine);
   it.resolve_to(it.other_machine.address());
-  it.simulation.run_for(2min);
+  if (delay == "outage") it.simulation.block(it.client, it.other_machine);
+  if (delay == "pause") it.simulation.pause(it.client, 2min);
+  it.simulation.run_for(100s);
   it.stop_agent();
   int connections = 0;
   const auto stranger = std::move(*it.machine.listen({it.machine.address(), 8500}, {}));
   stranger->start([&](const std::unique_ptr<env::Stream>&) { ++connections; });
   it.simulation.unblock(it.client, it.machine);
+  it.simulation.unblock(it.client, it.other_machine);
   it.simulation.run_for(5min);
+  CHECK(it.services_at(*it.other) == 1);
   CHECK(connections == 0);
   CHECK(std::ranges::count_if(it.client.log_lines(), [&](const env::SimLogLine& line) {
-          return line.level == Level::kWarn && line.message.contains("from " + it.machine.address());
+          return line.level == Level::kWarn &&
+                 line.message.contains("previous agent at " + it.machine.address());
         }) == 1);
+}
+
+TEST_CASE("a copy is removed when its address returns to the name") {
+  TwoAgents it;
+  it.add("web", 0s);
+  it.simulation.block(it.client, it.machine);
+  it.resolve_to(it.other_machine.address());
+  it.simulation.run_for(3min);
+  it.simulation.unblock(it.client, it.machine);
+  it.resolve_to(it.machine.address(), it.other_machine.address());
+  it.simulation.run_for(20s);
+  CHECK(it.counts() == "0 1");
+}
+
+TEST_CASE("a move back removes a service that was deregistered meanwhile") {
+  TwoAgents it;
+  it.add("web");
+  it.simulation.block(it.client, it.machine);
+  it.resolve_to(it.other_machine.address());
+  it.simulation.run_for(3min);
+  REQUIRE(it.wait_for(it.remote->deregister_service("web", {})).ok());
+  it.simulation.unblock(it.client, it.machine);
+  it.add("api");
+  it.switch_name(it.other_machine, it.machine);
+  it.simulation.run_for(30s);
+  CHECK(it.counts() == "1 0");
+
+  // The earlier failures no longer count against it.
+  it.switch_name(it.machine, it.other_machine);
+  REQUIRE(it.wait_for(it.remote->deregister_service("api", {})).ok());
+  REQUIRE(it.settles_within(1s));
+  CHECK(it.counts() == "0 0");
+}
+
+TEST_CASE("agents of different clusters share nothing, although their nodes have one name") {
+  TwoAgents it({"http://agents:8500"}, "one");
+  it.add("web");
+  it.switch_name(it.machine, it.other_machine);
+  it.simulation.run_for(10s);
+  CHECK(it.counts() == "0 1");
+}
+
+TEST_CASE("a copy is removed although another process has the ID at the new agent") {
+  TwoAgents it;
+  it.add("web");
+  model::ServiceSpec successor;
+  successor.service.name = "web";
+  REQUIRE(it.wait_for(it.other->parts().local->register_service(successor, {})).ok());
+  it.switch_name(it.machine, it.other_machine);
+  it.simulation.run_for(10s);
+  CHECK(it.counts() == "0 1");
+}
+
+TEST_CASE("a registration returns if it was taken for a copy") {
+  TwoAgents it({"http://agents:8500", "http://server:8500"});
+  it.resolve_to(it.machine.address());
+  it.add("web");
+  it.stop_agent();
+  it.resolve_to(it.spare_machine.address());
+  it.simulation.run_for(2s);
+  it.start_agent();
+  REQUIRE(it.run_until([&] { return it.backend->link().connections().current().url == 1; }));
+  it.resolve_to(it.machine.address());
+  it.simulation.run_for(1min);
+  CHECK(it.counts() == "1 0");
 }
 
 TEST_CASE("a copy is removed from the agent of a previous URL at its new address") {
@@ -177,7 +259,7 @@ TEST_CASE("a move between two addresses of one agent never removes the registrat
     REQUIRE(it.wait_for(it.remote->fetch_self({}))->node_name == "local");
   };
   move_to("127.0.0.1");
-  it.add("web");
+  it.add("web", GENERATE(Duration(0s), Duration(1h)));
   testing::Seen seen;
   const auto watch = local->parts().backend->watch(testing::health_of("web"), {}, seen);
   it.simulation.run_for(1s);
@@ -208,7 +290,8 @@ TEST_CASE("a copy that another process has replaced stays") {
 
 TEST_CASE("a registration whose response is lost is removed after a move") {
   const bool shares_name = GENERATE(false, true);
-  CAPTURE(shares_name);
+  const bool has_lease = GENERATE(false, true);
+  CAPTURE(shares_name, has_lease);
   using Urls = std::vector<std::string>;
   TwoAgents it(shares_name ? Urls{"http://agents:8500"} : Urls{"http://server:8500", "http://other:8500"});
   it.simulation.set_link(it.client, it.machine, {.min_delay = 50ms, .max_delay = 50ms});
@@ -217,6 +300,7 @@ TEST_CASE("a registration whose response is lost is removed after a move") {
   model::CheckSpec& lease = spec.checks.emplace_back();
   lease.id = "lease:web";
   lease.ttl = 1h;
+  if (!has_lease) spec.checks.clear();
   it.remote->register_service(spec, {}).then([](const Result<Unit>&) {});
   while (it.services_at(*it.agent) == 0) it.simulation.run_for(1ms);
   it.simulation.block(it.client, it.machine);
