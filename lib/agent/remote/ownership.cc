@@ -77,6 +77,7 @@ Result<ObservedService> read_owner(const Ending& ending, const std::string& serv
     seen.checks[check->check_id.str()] = check->status.str();
     if (check->check_id.view() != lease) continue;
     seen.owner = owner_by_lease(*check, claim);
+    seen.lease_status = check->status.str();
     seen.is_latest = base::trim(check->notes.view()) == claim.notes;
   }
   return seen;

@@ -34,6 +34,7 @@ struct ObservedService {
   Owner owner = Owner::kNobody;
   std::map<std::string, std::string> checks{};  ///< their statuses, by ID
   std::string node{};                           ///< in the catalog; empty if no check shows it
+  std::string lease_status{};                   ///< empty: it has no lease
   bool is_latest = false;                       ///< its lease shows that it is the claim's own registration
 };
 

@@ -50,7 +50,7 @@ class RemoteAgent::Impl final : public std::enable_shared_from_this<Impl>, priva
   explicit Impl(Link& link)
       : link_(link),
         process_(std::to_string(link.env().random().next())),
-        copies_(link, std::bind_front(&Impl::intent, this),
+        copies_(link, process_, std::bind_front(&Impl::intent, this),
                 [this](const std::string& id) {
                   if (services_.contains(id)) services_.at(id).verify();
                 }),

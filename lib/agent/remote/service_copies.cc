@@ -9,9 +9,14 @@
 
 namespace discovery::remote {
 
-ServiceCopies::ServiceCopies(Link& link, std::function<Intent(const std::string&)> intent,
+ServiceCopies::ServiceCopies(Link& link, std::string process,
+                             std::function<Intent(const std::string&)> intent,
                              std::function<void(const std::string&)> verify)
-    : link_(link), intent_(std::move(intent)), verify_(std::move(verify)), dialer_(link.env()) {}
+    : link_(link),
+      process_(std::move(process)),
+      intent_(std::move(intent)),
+      verify_(std::move(verify)),
+      dialer_(link.env()) {}
 
 ServiceCopies::Holder& ServiceCopies::track(const AgentAddress& agent) {
   if (!timer_) {
@@ -24,17 +29,17 @@ ServiceCopies::Holder& ServiceCopies::track(const AgentAddress& agent) {
 }
 
 void ServiceCopies::note_sent(const AgentAddress& agent, const std::string& id, const std::string& token,
-                              const Claim& claim) {
+                              bool has_lease) {
   if (!link_.connections().has_alternatives()) return;
-  track(agent).copies.try_emplace(id, Copy{.token = token}).first->second.claim = claim;
+  track(agent).copies.try_emplace(id, Copy{.token = token}).first->second.may_lack_lease |= !has_lease;
 }
 
 void ServiceCopies::note_read(const AgentAddress& agent, const std::string& id, const std::string& token,
-                              const Claim& claim, const std::string& node) {
+                              const std::string& node, bool keeps_lease) {
   if (!link_.connections().has_alternatives()) return;
-  track(agent)
-      .copies.try_emplace(id, Copy{.token = token, .claim = claim, .was_found = true})
-      .first->second.node = node;
+  Copy& copy = track(agent).copies.try_emplace(id, Copy{.token = token, .was_found = true}).first->second;
+  copy.node = node;
+  copy.may_lack_lease = !keeps_lease;
 }
 
 void ServiceCopies::note_absent(const AgentAddress& agent, const std::string& id) {
@@ -58,25 +63,34 @@ bool ServiceCopies::is_shared(const AgentAddress& first, const AgentAddress& sec
                               const std::string& id) const {
   const Copy* const one = find(first, id);
   const Copy* const other = find(second, id);
-  if (one == nullptr || other == nullptr) return false;
-  const std::string node = one->node.value_or(""), other_node = other->node.value_or("");
-  if (!node.empty() && !other_node.empty() && node != other_node) return false;
-  // Equal names prove nothing, because the agents may be in different clusters.
-  return one->was_found || other->was_found || (node == model::kAgentlessNode && other_node == node);
+  if (one == nullptr || other == nullptr || !one->node || one->node->empty() || one->node != other->node)
+    return false;
+  // Equal names are not enough, because the agents may be in different clusters.
+  return one->was_found || other->was_found || one->node == model::kAgentlessNode;
+}
+
+bool ServiceCopies::may_lack_lease(const AgentAddress& agent, const std::string& id) const {
+  const Copy* const copy = find(agent, id);
+  return copy != nullptr && copy->may_lack_lease;
+}
+
+bool ServiceCopies::was_read(const AgentAddress& agent, const std::string& id) const {
+  const Copy* const copy = find(agent, id);
+  return copy != nullptr && copy->node;
 }
 
 bool ServiceCopies::is_leftover(const AgentAddress& agent, const std::string& id) const {
   const Intent intent = intent_(id);
   if (intent == Intent::kGone) return true;
-  if (intent == Intent::kMoving || agent == in_use()) return false;
-  return intent == Intent::kWithdrawing ||
-         (link_.up() && find(in_use(), id) != nullptr && !is_shared(agent, in_use(), id));
+  if (intent == Intent::kMoving || agent == in_use() || is_shared(agent, in_use(), id)) return false;
+  return intent == Intent::kWithdrawing || (link_.up() && find(in_use(), id) != nullptr);
 }
 
 void ServiceCopies::remove_everywhere(const std::string& id) {
   for (auto& [agent, holder] : holders_) {
     if (holder.is_unreachable || !holder.copies.contains(id) || !is_leftover(agent, id)) continue;
     holder.needs_another_pass = true;
+    holder.paused_until = {};
     sweep(agent);
   }
 }
@@ -135,7 +149,7 @@ void ServiceCopies::on_addresses(const AgentAddress& agent,
   const bool has_one = std::ranges::count(*addresses, addresses->front()) == std::ssize(*addresses);
   if (!is_news || !has_one || agent.url == in_use().url) return;
   for (const auto& [id, copy] : holder.copies)
-    note_sent({agent.url, addresses->front()}, id, copy.token, copy.claim);
+    note_sent({agent.url, addresses->front()}, id, copy.token, !copy.may_lack_lease);
 }
 
 void ServiceCopies::remove_next(const AgentAddress& agent, const std::string& after) {
@@ -153,13 +167,15 @@ void ServiceCopies::on_read(const AgentAddress& agent, const std::string& id, co
   auto& copies = holders_.at(agent).copies;
   const auto copy = copies.find(id);
   if (copy == copies.end()) return remove_next(agent, id);
-  const Result<ObservedService> seen = read_owner(ending, id, copy->second.claim);
+  const Result<ObservedService> seen = read_owner(ending, id, {.process = process_});
   if (!seen.ok()) return on_failed(agent, id, seen.status());
-  if (seen->owner == Owner::kSelf) copy->second.node = seen->node;
+  const bool is_own =
+      seen->owner == Owner::kSelf && (!seen->lease_status.empty() || copy->second.may_lack_lease);
+  if (is_own) copy->second.node = seen->node;
   if (!is_leftover(agent, id)) return remove_next(agent, id);
-  if (seen->owner != Owner::kSelf) {
+  if (!is_own) {
     copies.erase(copy);
-  } else if (intent_(id) == Intent::kAtAgentInUse && !find(in_use(), id)->node) {
+  } else if (intent_(id) == Intent::kAtAgentInUse && !was_read(in_use(), id)) {
     verify_(id);  // the next pass knows whether the registration is shared
   } else {
     return send(agent, copy->second.token, deregister_request(true, id),

@@ -36,34 +36,38 @@ class ServiceCopies {
   /// Where a service should be.
   enum class Intent : std::uint8_t {
     kAtAgentInUse,  ///< which has its current definition
-    kMoving,        ///< the agent in use does not have that yet, so every copy stays
+    kMoving,        ///< the agent in use may not have that yet, so every copy stays
     kWithdrawing,   ///< nowhere; a ServiceReconciler is responsible for the agent in use
     kGone,          ///< nowhere
   };
 
-  /// `verify` has a service compared with the agent in use.
-  ServiceCopies(Link& link, std::function<Intent(const std::string&)> intent,
+  /// `process` is as in Claim. `verify` has a service compared with the agent in use.
+  ServiceCopies(Link& link, std::string process, std::function<Intent(const std::string&)> intent,
                 std::function<void(const std::string&)> verify);
 
   /// The agent may have received a registration, with `token` or else the default token.
-  void note_sent(const AgentAddress& agent, const std::string& id, const std::string& token,
-                 const Claim& claim);
-  /// A read has shown this process's registration, on ObservedService::node.
+  void note_sent(const AgentAddress& agent, const std::string& id, const std::string& token, bool has_lease);
+  /// A read has shown this process's registration, on ObservedService::node. `keeps_lease`: it has a lease,
+  /// which is not about to be removed.
   void note_read(const AgentAddress& agent, const std::string& id, const std::string& token,
-                 const Claim& claim, const std::string& node);
+                 const std::string& node, bool keeps_lease);
   void note_absent(const AgentAddress& agent, const std::string& id);
   /// An agent has accepted this token for the service, so it replaces those of all copies.
   void set_token(const std::string& id, const std::string& token);
 
   /// Whether both show one and the same registration, as agentless servers and the addresses of one agent do.
+  /// False unless reads have shown their nodes.
   bool is_shared(const AgentAddress& first, const AgentAddress& second, const std::string& id) const;
+  /// Whether a registration without a lease at this agent counts as this process's.
+  bool may_lack_lease(const AgentAddress& agent, const std::string& id) const;
+  bool was_read(const AgentAddress& agent, const std::string& id) const;
   /// Removes a deregistered service from the other agents now, except those that have failed to respond.
   void remove_everywhere(const std::string& id);
 
  private:
   struct Copy {
     std::string token{};
-    Claim claim{};
+    bool may_lack_lease = false;
     std::optional<std::string> node{};  ///< unset until a read has shown the copy
     bool was_found = false;             ///< by a read, although no registration was sent to this address
   };
@@ -104,6 +108,7 @@ class ServiceCopies {
   void warn(const AgentAddress& agent, const std::string& problem) const;
 
   Link& link_;
+  const std::string process_;
   const std::function<Intent(const std::string&)> intent_;
   const std::function<void(const std::string&)> verify_;
   health::Dialer dialer_;

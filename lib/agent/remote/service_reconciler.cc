@@ -6,6 +6,7 @@
 
 #include "lib/agent/remote/agent_requests.h"
 #include "lib/foundation/base/strings.h"
+#include "lib/model/catalog/agentless.h"
 
 namespace discovery::remote {
 namespace {
@@ -44,6 +45,7 @@ ServiceReconciler::~ServiceReconciler() {
 void ServiceReconciler::add(model::ServiceSpec spec, const Call& call, Done done) {
   enqueue(call, std::move(done), [this, spec = std::move(spec)](const Call& limits) mutable {
     Request request = register_request(spec);
+    is_adding_ = true;
     write(std::move(request), limits,
           [this, spec = std::move(spec), token = limits.token,
            default_token = link_.options().token](const Status& status) mutable {
@@ -55,6 +57,7 @@ void ServiceReconciler::add(model::ServiceSpec spec, const Call& call, Done done
 }
 
 void ServiceReconciler::on_added(model::ServiceSpec spec, const std::string& token, const Status& status) {
+  is_adding_ = false;
   note_registration(status, token, claim_of(spec, claim_.process));
   if (!status.ok() && status.code() != Code::kUnknownOutcome) return;
   undo_again_ |= !status.ok();
@@ -77,7 +80,7 @@ void ServiceReconciler::note_registration(const Status& status, const std::strin
   // Without a lease, a copy cannot be told from another process's, which a failed call must leave alone.
   if (!status.ok() && claim.notes.empty() && !desired_) return;
   for (const AgentAddress& agent : std::exchange(unconfirmed_, {}))
-    copies_.note_sent(agent, id_, token, claim);
+    copies_.note_sent(agent, id_, token, !claim.notes.empty());
   if (!status.ok()) return;
   copies_.set_token(id_, token);
   home_ = sent_to_.back();
@@ -85,6 +88,7 @@ void ServiceReconciler::note_registration(const Status& status, const std::strin
 
 ServiceCopies::Intent ServiceReconciler::intent() const {
   using enum ServiceCopies::Intent;
+  if (is_adding_) return kMoving;
   if (!desired_ || owner_ == Owner::kSuccessor) return kWithdrawing;
   return home_ == link_.connections().current() ? kAtAgentInUse : kMoving;
 }
@@ -92,7 +96,15 @@ ServiceCopies::Intent ServiceReconciler::intent() const {
 void ServiceReconciler::set_maintenance(std::optional<std::string> reason, const Call& call, Done done) {
   enqueue(call, std::move(done), [this, reason = std::move(reason)](const Call& limits) {
     read(limits, [this, reason, limits](const Status& status) {
-      status.ok() ? change_maintenance(reason, limits) : finish_call(status);
+      const auto change = [this, reason, limits](const Status& result) {
+        result.ok() ? change_maintenance(reason, limits) : finish_call(result);
+      };
+      if (!status.ok() || !desired_ || owner_ != Owner::kNobody) return change(status);
+      // After a move, or if the agent has lost the service, the next step registers it.
+      Call registration = limits;
+      registration.token = token_;
+      std::optional<DesiredService::Step> step = desired_->next_step(now());
+      step ? take_step(*std::move(step), registration, change) : change(status);
     });
   });
 }
@@ -215,12 +227,17 @@ void ServiceReconciler::reconcile() {
   if (needs_read_) return read(quick, next);
   std::optional<DesiredService::Step> step = desired_->next_step(now());
   if (!step) return settle();
-  write(std::move(step->request), step->part.empty() ? patient : quick,
-        [this, part = step->part](const Status& status) {
+  const Call& limits = step->part.empty() ? patient : quick;
+  take_step(*std::move(step), limits, next);
+}
+
+void ServiceReconciler::take_step(DesiredService::Step step, const Call& call, Next next) {
+  write(std::move(step.request), call,
+        [this, part = step.part, next = std::move(next)](const Status& status) mutable {
           if (part.empty()) note_registration(status, token_, claim_);
           desired_->note_result(part, is_applied(status));
           needs_read_ |= !is_applied(status);
-          finish_step(status);
+          next(status);
         });
 }
 
@@ -234,18 +251,29 @@ void ServiceReconciler::read(const Call& call, Next next) {
   });
 }
 
+/// After a move, what looks like a successor may be an older copy of this process's, or a dead process's.
+Owner ServiceReconciler::owner_at(const AgentAddress& agent, const ObservedService& seen) const {
+  if (seen.owner != Owner::kSuccessor || agent == home_) return seen.owner;
+  if (seen.lease_status.empty() && copies_.may_lack_lease(agent, id_)) return Owner::kSelf;
+  return seen.lease_status == model::kCritical ? Owner::kPredecessor : Owner::kSuccessor;
+}
+
 void ServiceReconciler::on_read(ObservedService seen) {
+  const AgentAddress& agent = sent_to_.back();
+  seen.owner = owner_at(agent, seen);
   const bool changed = std::exchange(owner_, seen.owner) != seen.owner;
   if (!desired_) return;
   if (changed && owner_ == Owner::kSuccessor)
     log(Level::kInfo,
         "another process has registered the service ID; this process leaves it alone while that one runs");
   if (changed && owner_ == Owner::kNobody) log(Level::kInfo, "the agent has lost it; registering it again");
-  const AgentAddress& agent = sent_to_.back();
-  owner_ == Owner::kSelf ? copies_.note_read(agent, id_, token_, claim_, seen.node)
+  const bool keeps_lease = !seen.lease_status.empty() && !claim_.notes.empty();
+  owner_ == Owner::kSelf ? copies_.note_read(agent, id_, token_, seen.node, keeps_lease)
                          : copies_.note_absent(agent, id_);
   if (owner_ == Owner::kSelf && agent != home_) {
-    if (!copies_.is_shared(agent, home_, id_)) {
+    const bool is_shared = copies_.was_read(home_, id_) ? copies_.is_shared(agent, home_, id_)
+                                                        : seen.node == model::kAgentlessNode;
+    if (!is_shared) {
       seen.owner = Owner::kPredecessor;  // a copy from before a move, which has missed all later changes
     } else if (seen.is_latest) {
       home_ = agent;

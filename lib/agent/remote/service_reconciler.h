@@ -85,7 +85,9 @@ class ServiceReconciler final : private Link::Observer {
   void change_maintenance(const std::optional<std::string>& reason, const Call& call);
   void deregister(const Call& call, Next next);
   void reconcile();
+  void take_step(DesiredService::Step step, const Call& call, Next next);
   void read(const Call& call, Next next);
+  Owner owner_at(const AgentAddress& agent, const ObservedService& seen) const;
   void on_read(ObservedService seen);
   void write(Request request, const Call& call, Next next);
   void send(Request request, const Call& call, Connections::Done done);
@@ -112,6 +114,7 @@ class ServiceReconciler final : private Link::Observer {
   bool undo_again_ = false;  ///< at `recheck_at_`
   bool needs_read_ = false;
   bool busy_ = false;
+  bool is_adding_ = false;
   bool was_down_ = false;
   std::optional<Duration> recheck_at_;  ///< a request without a response may still arrive
   std::list<QueuedCall> calls_;

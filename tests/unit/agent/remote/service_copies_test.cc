@@ -1,5 +1,7 @@
 // The copies of a registration that moves between agents leave behind.
 
+#include "lib/agent/remote/service_copies.h"
+
 #include <algorithm>
 #include <memory>
 #include <string>
@@ -9,7 +11,7 @@
 
 #include "lib/agent/remote/link.h"
 #include "lib/agent/remote/remote_agent.h"
-#include "tests/unit/agent/remote/world.h"
+#include "tests/unit/agent/remote/odd_world.h"
 
 namespace discovery::remote {
 namespace {
@@ -240,7 +242,7 @@ TEST_CASE("a copy is removed from the agent of a previous URL at its new address
   CHECK(it.services_at(*it.other) == 1);
 }
 
-TEST_CASE("a move between two addresses of one agent never removes the registration") {
+TEST_CASE("a move between two addresses of one agent keeps a registration with a check") {
   TwoAgents it;
   agent::Config config;
   config.dev_mode = true;
@@ -259,7 +261,7 @@ TEST_CASE("a move between two addresses of one agent never removes the registrat
     REQUIRE(it.wait_for(it.remote->fetch_self({}))->node_name == "local");
   };
   move_to("127.0.0.1");
-  it.add("web", GENERATE(Duration(0s), Duration(1h)));
+  it.add("web");
   testing::Seen seen;
   const auto watch = local->parts().backend->watch(testing::health_of("web"), {}, seen);
   it.simulation.run_for(1s);
@@ -310,6 +312,41 @@ TEST_CASE("a registration whose response is lost is removed after a move") {
   it.simulation.unblock(it.client, it.machine);
   it.simulation.run_for(15s);
   CHECK(it.counts() == "0 1");
+}
+
+/// ServiceCopies alone, with scripted agents at every loopback address.
+struct ScriptedCopies : OddWorld {
+  ScriptedCopies() { serve(*loopback); }
+
+  const std::unique_ptr<env::Listener> loopback = std::move(*client.listen({"0.0.0.0", 8500}, {}));
+  const Options options{.urls = {"http://localhost:8500"}};
+  Link link{client, options, {*parse_server_url(options.urls.front())}, nullptr};
+  ServiceCopies::Intent intent = ServiceCopies::Intent::kGone;
+  ServiceCopies copies{link, "1", [this](const std::string&) { return intent; }, [](const std::string&) {}};
+};
+
+TEST_CASE_METHOD(ScriptedCopies, "only the latest agents are remembered") {
+  answer = [](const std::string&) { return Script{http(404, "")}; };
+  for (int agent = 1; agent <= 40; ++agent) {
+    copies.note_sent({0, "127.0.0." + std::to_string(agent)}, "at-" + std::to_string(agent) + "-", {}, true);
+    world.run_for(1ms);
+  }
+  world.run_for(10s);
+  CHECK(count("/at-") == 32);
+  CHECK(count("/at-8-") == 0);
+  CHECK(count("/at-9-") == 1);
+}
+
+TEST_CASE_METHOD(ScriptedCopies, "copies stay while a service moves, and a refusal slows their removal") {
+  answer = [](const std::string&) { return Script{http(403, "Permission denied")}; };
+  intent = ServiceCopies::Intent::kMoving;
+  copies.note_sent({0, "127.0.0.1"}, "web", {}, true);
+  copies.note_read(link.connections().current(), "web", {}, "other", true);
+  world.run_for(10s);
+  CHECK(count("/web") == 0);
+  intent = ServiceCopies::Intent::kAtAgentInUse;
+  world.run_for(30s);
+  CHECK(count("/web") == 2);
 }
 
 }  // namespace

@@ -1,8 +1,9 @@
 // Registrations of a program in remote mode that moves between the agents of a cluster.
 
 #include <algorithm>
+#include <cstdint>
+#include <optional>
 #include <string>
-#include <vector>
 
 #include <catch2/catch.hpp>
 
@@ -32,36 +33,107 @@ AgentOptions at_two_clients() {
   return {.mode = Mode::kRemote, .remote_urls = {"http://c1:8500", "http://c2:8500"}};
 }
 
-TEST_CASE("a move back replaces the copy that has missed a change", "[failover]") {
-  const std::string change = GENERATE("port", "registration", "maintenance");
+ServiceSpec web_service(std::uint16_t port, Duration lease) {
+  return {.name = "web", .id = "web", .address = "192.0.2.1", .port = port, .lease = lease};
+}
+
+/// A program with the URLs of two client agents.
+struct TwoClients {
+  TwoClients() {
+    fleet.world.run_for(30s);
+    host.emplace(machine, at_two_clients());
+  }
+  Registration add(std::uint16_t port, Duration lease) {
+    return value_of(fleet, host->registry().add(web_service(port, lease)));
+  }
+  void cut_off(std::size_t agent, Duration then) {
+    fleet.world.block(machine, fleet.machine(agent));
+    fleet.world.run_for(then);
+  }
+  void reconnect(std::size_t agent, Duration then) {
+    fleet.world.unblock(machine, fleet.machine(agent));
+    fleet.world.run_for(then);
+  }
+
+  node::Fleet fleet{1, 1};
+  const std::size_t first = fleet.add("c1"), second = fleet.add("c2");
+  env::SimEnv& machine = fleet.world.add_env("host");
+  std::optional<FleetHost> host;
+};
+
+/// A program with the URLs of two of three agentless servers.
+struct AgentlessServers {
+  AgentlessServers() {
+    fleet.world.run_for(20s);
+    host.emplace(machine,
+                 AgentOptions{.mode = Mode::kRemote, .remote_urls = {"http://s1:8500", "http://s2:8500"}});
+  }
+  /// Whether the third server lists exactly `instances` throughout.
+  bool keeps_listing(const std::string& instances, Duration span) {
+    for (Duration past{}; past < span; past += 10ms) {
+      if (web_instances(fleet, 2) != instances) return false;
+      fleet.world.run_for(10ms);
+    }
+    return true;
+  }
+
+  node::Fleet fleet{1, 3, [](agent::Config& config) { config.agentless.enabled = true; }};
+  env::SimEnv& machine = fleet.world.add_env("host");
+  std::optional<FleetHost> host;
+};
+
+TEST_CASE_METHOD(TwoClients, "a move back replaces the copy that has missed a change", "[failover]") {
+  const std::string change = GENERATE("port", "registration", "maintenance", "lease");
   const Duration lease = GENERATE(Duration(0s), Duration(30s));
   CAPTURE(change, lease);
-  node::Fleet fleet(1, 1);
-  const env::SimEnv& first = fleet.machine(fleet.add("c1"));
-  const env::SimEnv& second = fleet.machine(fleet.add("c2"));
-  fleet.world.run_for(30s);
-  env::SimEnv& machine = fleet.world.add_env("host");
-  const FleetHost host(machine, at_two_clients());
-  ServiceSpec spec{.name = "web", .id = "web", .port = 1, .lease = lease};
-  auto web = value_of(fleet, host.registry().add(spec));
+  auto web = add(1, lease);
   if (change == "maintenance") value_of(fleet, web.set_maintenance(true));
 
-  fleet.world.block(machine, first);
-  fleet.world.run_for(30s);
+  cut_off(first, 30s);
   if (change == "registration") value_of(fleet, web.deregister());
   if (change == "maintenance") {
     value_of(fleet, web.set_maintenance(false));
   } else {
-    spec.port = 2;
-    web = value_of(fleet, host.registry().add(spec));
+    web = add(2, change == "lease" ? 30s - lease : lease);
   }
-  fleet.world.block(machine, second);
-  fleet.world.run_for(25s);
-  fleet.world.unblock(machine, first);
-  fleet.world.run_for(30s);
-  fleet.world.unblock(machine, second);
-  fleet.world.run_for(30s);
-  CHECK(web_instances(fleet) == "c1:" + std::to_string(spec.port) + " ");
+  cut_off(second, 25s);
+  reconnect(first, 30s);
+  reconnect(second, 30s);
+  CHECK(web_instances(fleet) == (change == "maintenance" ? "c1:1 " : "c1:2 "));
+}
+
+TEST_CASE_METHOD(TwoClients, "a released service leaves no copy", "[failover]") {
+  add(1, 30s).release();
+  fleet.world.run_for(5s);
+  cut_off(first, 40s);
+  reconnect(first, 15s);
+  CHECK(web_instances(fleet) == "c2:1 ");
+}
+
+TEST_CASE_METHOD(TwoClients, "a move replaces what an earlier run has left at the new agent", "[failover]") {
+  model::ServiceSpec earlier;
+  earlier.service.name = "web";
+  earlier.service.port = 9;
+  if (GENERATE(false, true)) {
+    model::CheckSpec& expired = earlier.checks.emplace_back();
+    expired.id = "lease:web";
+    expired.ttl = 30s;
+  }
+  value_of(fleet, fleet.agent(second).parts().local->register_service(earlier, {}));
+  const auto web = add(1, 0s);
+  cut_off(first, 40s);
+  reconnect(first, 15s);
+  CHECK(web_instances(fleet) == "c2:1 ");
+}
+
+TEST_CASE_METHOD(TwoClients, "maintenance mode takes effect if its own request causes the move",
+                 "[failover]") {
+  const auto web = add(1, 30s);
+  cut_off(first, 0s);
+  fleet.world.reset_streams(machine, fleet.machine(first));
+  CHECK(code_of(fleet, web.set_maintenance(true)) == "ok");
+  reconnect(first, 15s);
+  CHECK(web_instances(fleet) == "c2:1 _service_maintenance:web ");
 }
 
 TEST_CASE("a copy is removed with the service's latest token", "[failover]") {
@@ -93,32 +165,53 @@ TEST_CASE("a copy is removed with the service's latest token", "[failover]") {
   CHECK(value_of(fleet, fleet.agent(1).parts().local->services("", {.token = kFleetRootToken})).empty());
 }
 
-TEST_CASE("moves between agentless servers never remove the registration", "[failover]") {
-  const Duration lease = GENERATE(Duration(0s), Duration(1min));
-  CAPTURE(lease);
-  node::Fleet fleet(1, 3, [](agent::Config& config) { config.agentless.enabled = true; });
-  fleet.world.run_for(20s);
-  env::SimEnv& machine = fleet.world.add_env("host");
-  const FleetHost host(machine, {.mode = Mode::kRemote, .remote_urls = {"http://s1:8500", "http://s2:8500"}});
-  const ServiceSpec spec{.name = "web", .id = "web", .address = "192.0.2.1", .port = 1, .lease = lease};
-  auto web = value_of(fleet, host.registry().add(spec));
+TEST_CASE_METHOD(AgentlessServers, "moves between agentless servers keep an operator's maintenance mode",
+                 "[failover]") {
+  const auto web =
+      value_of(fleet, host->registry().add(web_service(1, GENERATE(Duration(0s), Duration(1min)))));
+  const FleetHost admin(fleet.world.add_env("admin"),
+                        {.mode = Mode::kRemote, .remote_urls = {"http://s3:8500"}});
+  value_of(fleet, admin.core().parts().local->set_service_maintenance("web", true, "repairs", {}));
+  for (const std::size_t server : {0U, 1U, 0U}) {
+    fleet.world.block(machine, fleet.machine(server));
+    CHECK(keeps_listing("_agentless:1 _service_maintenance:web ", 10s));
+    fleet.world.unblock(machine, fleet.machine(server));
+    CHECK(keeps_listing("_agentless:1 _service_maintenance:web ", 7s));
+  }
+}
+
+TEST_CASE_METHOD(AgentlessServers, "a registration that two agentless servers have received is no copy",
+                 "[failover]") {
+  fleet.world.run_for(500ms);
+  fleet.world.set_link(machine, fleet.machine(0), {.min_delay = 50ms, .max_delay = 50ms});
+  const auto adding = node::Fleet::begin(host->registry().add(web_service(1, 0s), {.timeout = 1min}));
+  while (web_instances(fleet, 2).empty()) fleet.world.run_for(1ms);
   fleet.world.block(machine, fleet.machine(0));
-  // Neither server shows the registration before it has received one.
-  web = value_of(fleet, host.registry().add(spec, {.timeout = 1min}));
+  fleet.world.reset_streams(machine, fleet.machine(0));
+  REQUIRE(fleet.eventually([&] { return adding->has_value(); }));
+  REQUIRE((*adding)->ok());
   fleet.world.unblock(machine, fleet.machine(0));
-  int outages = 0;
-  const auto watch_for = [&](Duration span) {
-    for (Duration past{}; past < span; past += 20ms) {
-      fleet.world.run_for(20ms);
-      outages += web_instances(fleet, 2) != "_agentless:1 " ? 1 : 0;
-    }
-  };
-  watch_for(10s);
-  fleet.world.block(machine, fleet.machine(1));
-  watch_for(15s);
-  fleet.world.unblock(machine, fleet.machine(1));
-  watch_for(10s);
-  CHECK(outages == 0);
+  CHECK(keeps_listing("_agentless:1 ", 15s));
+}
+
+TEST_CASE_METHOD(AgentlessServers, "a deregistration after a move spares the registration that follows",
+                 "[failover]") {
+  auto web = value_of(fleet, host->registry().add(web_service(1, 0s)));
+  for (std::size_t round = 0; round < 10; ++round) {
+    // The previous server's read arrives ever later during the new registration.
+    const Duration delay = 1ms * (8 + 2 * round);
+    env::SimEnv& previous = fleet.machine(round % 2);
+    fleet.world.set_link(machine, previous, {.min_delay = delay, .max_delay = delay});
+    fleet.world.set_link(machine, fleet.machine(1 - round % 2), {.min_delay = 40ms, .max_delay = 40ms});
+    fleet.world.block(machine, previous);
+    fleet.world.run_for(10s);
+    fleet.world.unblock(machine, previous);
+    fleet.world.run_for(4s);
+    value_of(fleet, web.deregister());
+    web = value_of(fleet, host->registry().add(web_service(1, 0s)));
+    CHECK(keeps_listing("_agentless:1 ", 400ms));
+    fleet.world.run_for(2s);
+  }
 }
 
 }  // namespace
