@@ -56,6 +56,8 @@ class DesiredService {
   std::optional<Step> next_step(Duration now);
   /// When next_step() will have work without any other event.
   std::optional<Duration> next_expiry() const;
+  /// The ID of the check by which an agent shows the service's maintenance mode.
+  std::string maintenance_check() const { return "_service_maintenance:" + id_; }
 
  private:
   struct Report {
@@ -69,7 +71,6 @@ class DesiredService {
   void expire(Duration now);
   std::string next_part() const;
   model::ServiceSpec current_spec() const;
-  std::string maintenance_check() const { return "_service_maintenance:" + id_; }
 
   model::ServiceSpec spec_;
   std::string id_;

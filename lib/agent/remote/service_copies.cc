@@ -79,6 +79,11 @@ bool ServiceCopies::was_read(const AgentAddress& agent, const std::string& id) c
   return copy != nullptr && copy->node;
 }
 
+bool ServiceCopies::was_found(const AgentAddress& agent, const std::string& id) const {
+  const Copy* const copy = find(agent, id);
+  return copy != nullptr && copy->was_found;
+}
+
 bool ServiceCopies::is_leftover(const AgentAddress& agent, const std::string& id) const {
   const Intent intent = intent_(id);
   if (intent == Intent::kGone) return true;
@@ -169,8 +174,10 @@ void ServiceCopies::on_read(const AgentAddress& agent, const std::string& id, co
   if (copy == copies.end()) return remove_next(agent, id);
   const Result<ObservedService> seen = read_owner(ending, id, {.process = process_});
   if (!seen.ok()) return on_failed(agent, id, seen.status());
-  const bool is_own =
-      seen->owner == Owner::kSelf && (!seen->lease_status.empty() || copy->second.may_lack_lease);
+  // Once a service is withdrawn, an agentless registration without a lease is probably another process's.
+  const bool is_unprovable = seen->node == model::kAgentlessNode && intent_(id) != Intent::kAtAgentInUse;
+  const bool is_own = seen->owner == Owner::kSelf &&
+                      (!seen->lease_status.empty() || (copy->second.may_lack_lease && !is_unprovable));
   if (is_own) copy->second.node = seen->node;
   if (!is_leftover(agent, id)) return remove_next(agent, id);
   if (!is_own) {

@@ -61,6 +61,8 @@ class ServiceCopies {
   /// Whether a registration without a lease at this agent counts as this process's.
   bool may_lack_lease(const AgentAddress& agent, const std::string& id) const;
   bool was_read(const AgentAddress& agent, const std::string& id) const;
+  /// Whether a read showed the service there, although no registration had been sent to that address.
+  bool was_found(const AgentAddress& agent, const std::string& id) const;
   /// Removes a deregistered service from the other agents now, except those that have failed to respond.
   void remove_everywhere(const std::string& id);
 
@@ -69,7 +71,7 @@ class ServiceCopies {
     std::string token{};
     bool may_lack_lease = false;
     std::optional<std::string> node{};  ///< unset until a read has shown the copy
-    bool was_found = false;             ///< by a read, although no registration was sent to this address
+    bool was_found = false;
   };
   struct Holder {
     std::map<std::string, Copy> copies;  ///< by service ID

@@ -88,12 +88,14 @@ void ServiceReconciler::note_registration(const Status& status, const std::strin
 
 ServiceCopies::Intent ServiceReconciler::intent() const {
   using enum ServiceCopies::Intent;
-  if (is_adding_) return kMoving;
+  // Without a lease, no renewal would notice that the successor has gone.
+  if (is_adding_ || (desired_ && owner_ == Owner::kSuccessor && claim_.notes.empty())) return kMoving;
   if (!desired_ || owner_ == Owner::kSuccessor) return kWithdrawing;
   return home_ == link_.connections().current() ? kAtAgentInUse : kMoving;
 }
 
 void ServiceReconciler::set_maintenance(std::optional<std::string> reason, const Call& call, Done done) {
+  has_used_maintenance_ = true;
   enqueue(call, std::move(done), [this, reason = std::move(reason)](const Call& limits) {
     read(limits, [this, reason, limits](const Status& status) {
       const auto change = [this, reason, limits](const Status& result) {
@@ -101,10 +103,14 @@ void ServiceReconciler::set_maintenance(std::optional<std::string> reason, const
       };
       if (!status.ok() || !desired_ || owner_ != Owner::kNobody) return change(status);
       // After a move, or if the agent has lost the service, the next step registers it.
+      const auto registered = [this, reason, change](const Status& result) {
+        if (result.code() == Code::kUnknownOutcome) desired_->set_maintenance(reason, false);
+        change(result);
+      };
       Call registration = limits;
       registration.token = token_;
       std::optional<DesiredService::Step> step = desired_->next_step(now());
-      step ? take_step(*std::move(step), registration, change) : change(status);
+      step ? take_step(*std::move(step), registration, registered) : change(status);
     });
   });
 }
@@ -254,7 +260,8 @@ void ServiceReconciler::read(const Call& call, Next next) {
 /// After a move, what looks like a successor may be an older copy of this process's, or a dead process's.
 Owner ServiceReconciler::owner_at(const AgentAddress& agent, const ObservedService& seen) const {
   if (seen.owner != Owner::kSuccessor || agent == home_) return seen.owner;
-  if (seen.lease_status.empty() && copies_.may_lack_lease(agent, id_)) return Owner::kSelf;
+  if (seen.lease_status.empty() && seen.node != model::kAgentlessNode && copies_.may_lack_lease(agent, id_))
+    return Owner::kSelf;
   return seen.lease_status == model::kCritical ? Owner::kPredecessor : Owner::kSuccessor;
 }
 
@@ -273,7 +280,11 @@ void ServiceReconciler::on_read(ObservedService seen) {
   if (owner_ == Owner::kSelf && agent != home_) {
     const bool is_shared = copies_.was_read(home_, id_) ? copies_.is_shared(agent, home_, id_)
                                                         : seen.node == model::kAgentlessNode;
-    if (!is_shared) {
+    // It may be the same agent at a new address, and a replacement would end that maintenance mode.
+    const bool has_operator_maintenance = !has_used_maintenance_ &&
+                                          seen.checks.contains(desired_->maintenance_check()) &&
+                                          agent.url == home_.url && copies_.was_found(agent, id_);
+    if (!is_shared && !has_operator_maintenance) {
       seen.owner = Owner::kPredecessor;  // a copy from before a move, which has missed all later changes
     } else if (seen.is_latest) {
       home_ = agent;

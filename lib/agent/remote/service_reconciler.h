@@ -115,6 +115,7 @@ class ServiceReconciler final : private Link::Observer {
   bool needs_read_ = false;
   bool busy_ = false;
   bool is_adding_ = false;
+  bool has_used_maintenance_ = false;
   bool was_down_ = false;
   std::optional<Duration> recheck_at_;  ///< a request without a response may still arrive
   std::list<QueuedCall> calls_;

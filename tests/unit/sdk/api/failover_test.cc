@@ -136,6 +136,48 @@ TEST_CASE_METHOD(TwoClients, "maintenance mode takes effect if its own request c
   CHECK(web_instances(fleet) == "c2:1 _service_maintenance:web ");
 }
 
+TEST_CASE_METHOD(TwoClients, "a copy without a lease stays while another process has the ID at the new agent",
+                 "[failover]") {
+  model::ServiceSpec other;
+  other.service.name = "web";
+  other.service.port = 9;
+  model::CheckSpec& lease = other.checks.emplace_back();
+  lease.id = "lease:web";
+  lease.ttl = 1h;
+  lease.status = "passing";
+  value_of(fleet, fleet.agent(second).parts().local->register_service(other, {}));
+  const auto web = add(1, 0s);
+  cut_off(first, 40s);
+  reconnect(first, 15s);
+  CHECK(web_instances(fleet) == "c1:1 c2:9 ");
+}
+
+TEST_CASE_METHOD(TwoClients, "an agent's new address keeps an operator's maintenance mode", "[failover]") {
+  cut_off(second, 0s);
+  const auto web = add(1, 0s);
+  value_of(fleet, fleet.agent(first).parts().local->set_service_maintenance("web", true, "repairs", {}));
+  fleet.world.run_for(5s);
+  fleet.crash(first);
+  fleet.move(first, "10.9.9.9");
+  fleet.restart(first);
+  fleet.world.run_for(3min);
+  CHECK(web_instances(fleet) == "c1:1 _service_maintenance:web ");
+}
+
+TEST_CASE_METHOD(AgentlessServers, "a deregistered service spares a later one at a previous server",
+                 "[failover]") {
+  auto web = value_of(fleet, host->registry().add(web_service(1, 0s)));
+  fleet.world.block(machine, fleet.machine(0));
+  fleet.world.run_for(20s);
+  value_of(fleet, web.deregister());
+  const FleetHost later(fleet.world.add_env("later"),
+                        {.mode = Mode::kRemote, .remote_urls = {"http://s3:8500"}});
+  const auto successor = value_of(fleet, later.registry().add(web_service(2, 0s)));
+  fleet.world.run_for(20s);
+  fleet.world.unblock(machine, fleet.machine(0));
+  CHECK(keeps_listing("_agentless:2 ", 15s));
+}
+
 TEST_CASE("a copy is removed with the service's latest token", "[failover]") {
   node::Fleet fleet(1, 1, deny_by_default);
   const env::SimEnv& first = fleet.machine(fleet.add("c1"));
