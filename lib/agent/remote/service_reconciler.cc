@@ -88,8 +88,7 @@ void ServiceReconciler::note_registration(const Status& status, const std::strin
 
 ServiceCopies::Intent ServiceReconciler::intent() const {
   using enum ServiceCopies::Intent;
-  // Without a lease, no renewal would notice that the successor has gone.
-  if (is_adding_ || (desired_ && owner_ == Owner::kSuccessor && claim_.notes.empty())) return kMoving;
+  if (is_adding_) return kMoving;
   if (!desired_ || owner_ == Owner::kSuccessor) return kWithdrawing;
   return home_ == link_.connections().current() ? kAtAgentInUse : kMoving;
 }
@@ -270,9 +269,11 @@ void ServiceReconciler::on_read(ObservedService seen) {
   seen.owner = owner_at(agent, seen);
   const bool changed = std::exchange(owner_, seen.owner) != seen.owner;
   if (!desired_) return;
-  if (changed && owner_ == Owner::kSuccessor)
-    log(Level::kInfo,
-        "another process has registered the service ID; this process leaves it alone while that one runs");
+  if (owner_ == Owner::kSuccessor) {
+    if (changed) log_successor(seen);
+    // Without a lease, no renewal would notice that the successor has gone.
+    if (claim_.notes.empty() && !recheck_at_) recheck_at_ = now() + kStepTimeout;
+  }
   if (changed && owner_ == Owner::kNobody) log(Level::kInfo, "the agent has lost it; registering it again");
   const bool keeps_lease = !seen.lease_status.empty() && !claim_.notes.empty();
   owner_ == Owner::kSelf ? copies_.note_read(agent, id_, token_, seen.node, keeps_lease)
@@ -293,6 +294,15 @@ void ServiceReconciler::on_read(ObservedService seen) {
     }
   }
   desired_->observe(std::move(seen), now());
+}
+
+void ServiceReconciler::log_successor(const ObservedService& seen) const {
+  if (sent_to_.back() != home_ && seen.lease_status.empty())
+    return log(Level::kWarn, "not registered at " + sent_to_.back().address +
+                                 ", which has another registration of this ID without a lease; "
+                                 "deregister that one if its process has ended");
+  log(Level::kInfo,
+      "another process has registered the service ID; this process leaves it alone while that one runs");
 }
 
 void ServiceReconciler::write(Request request, const Call& call, Next next) {

@@ -89,6 +89,7 @@ class ServiceReconciler final : private Link::Observer {
   void read(const Call& call, Next next);
   Owner owner_at(const AgentAddress& agent, const ObservedService& seen) const;
   void on_read(ObservedService seen);
+  void log_successor(const ObservedService& seen) const;
   void write(Request request, const Call& call, Next next);
   void send(Request request, const Call& call, Connections::Done done);
   void finish_call(const Status& status);
@@ -117,7 +118,8 @@ class ServiceReconciler final : private Link::Observer {
   bool is_adding_ = false;
   bool has_used_maintenance_ = false;
   bool was_down_ = false;
-  std::optional<Duration> recheck_at_;  ///< a request without a response may still arrive
+  /// A request without a response may still arrive, or a successor may have gone.
+  std::optional<Duration> recheck_at_;
   std::list<QueuedCall> calls_;
   Done waiter_;
   std::stop_source step_stop_{std::nostopstate};

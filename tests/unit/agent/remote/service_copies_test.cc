@@ -61,6 +61,11 @@ struct TwoAgents : testing::RemoteWorld {
   std::string counts() {
     return std::to_string(services_at(*agent)) + " " + std::to_string(services_at(*other));
   }
+  std::ptrdiff_t warnings_with(const std::string& text) {
+    return std::ranges::count_if(client.log_lines(), [&](const env::SimLogLine& line) {
+      return line.level == Level::kWarn && line.message.contains(text);
+    });
+  }
   /// Waits as a program that exits does.
   bool settles_within(Duration limit) {
     const auto is_settled = std::make_shared<bool>(false);
@@ -147,10 +152,7 @@ TEST_CASE("an address that its name has lost gets no requests a minute after its
   it.simulation.run_for(5min);
   CHECK(it.services_at(*it.other) == 1);
   CHECK(connections == 0);
-  CHECK(std::ranges::count_if(it.client.log_lines(), [&](const env::SimLogLine& line) {
-          return line.level == Level::kWarn &&
-                 line.message.contains("previous agent at " + it.machine.address());
-        }) == 1);
+  CHECK(it.warnings_with("previous agent at " + it.machine.address()) == 1);
 }
 
 TEST_CASE("a copy is removed when its address returns to the name") {
@@ -202,6 +204,41 @@ TEST_CASE("a copy is removed although another process has the ID at the new agen
   it.switch_name(it.machine, it.other_machine);
   it.simulation.run_for(10s);
   CHECK(it.counts() == "0 1");
+  CHECK(it.warnings_with("without a lease") == 1);
+  REQUIRE(it.wait_for(it.other->parts().local->deregister_service("web", {})).ok());
+  REQUIRE(it.wait_for(it.remote->update_check("lease:web", "passing", "", {})).ok());
+  it.simulation.run_for(1s);
+  CHECK(it.counts() == "0 1");
+}
+
+TEST_CASE("a service without a lease leaves no copy for a successor, and returns after it") {
+  const bool expires = GENERATE(false, true);
+  CAPTURE(expires);
+  TwoAgents it;
+  it.add("web", 0s);
+  model::ServiceSpec successor;
+  successor.service.name = "web";
+  successor.service.port = 80;
+  model::CheckSpec& lease = successor.checks.emplace_back();
+  lease.id = "lease:web";
+  lease.ttl = 1min;
+  lease.status = "passing";
+  auto& local = *it.other->parts().local;
+  REQUIRE(it.wait_for(local.register_service(successor, {})).ok());
+  const auto port = [&] { return it.wait_for(local.services("", {}))->at(0).service->port; };
+  it.switch_name(it.machine, it.other_machine);
+  it.simulation.run_for(10s);
+  REQUIRE(it.wait_for(it.remote->set_service_maintenance("web", true, "upgrade", {})).ok());
+  it.simulation.run_for(30s);
+  REQUIRE(it.counts() == "0 1");
+  CHECK(port() == 80);
+
+  if (!expires) REQUIRE(it.wait_for(local.deregister_service("web", {})).ok());
+  it.simulation.run_for(expires ? 30s : 11s);
+  REQUIRE(it.counts() == "0 1");
+  CHECK(port() == 0);
+  CHECK(std::ranges::count(*it.wait_for(local.checks("", {})), "_service_maintenance:web",
+                           [](const auto& check) { return check->check_id.str(); }) == 1);
 }
 
 TEST_CASE("a registration returns if it was taken for a copy") {
@@ -242,7 +279,9 @@ TEST_CASE("a copy is removed from the agent of a previous URL at its new address
   CHECK(it.services_at(*it.other) == 1);
 }
 
-TEST_CASE("a move between two addresses of one agent keeps a registration with a check") {
+TEST_CASE("a move between two addresses of one agent interrupts only a registration without checks") {
+  const bool has_check = GENERATE(false, true);
+  CAPTURE(has_check);
   TwoAgents it;
   agent::Config config;
   config.dev_mode = true;
@@ -261,7 +300,7 @@ TEST_CASE("a move between two addresses of one agent keeps a registration with a
     REQUIRE(it.wait_for(it.remote->fetch_self({}))->node_name == "local");
   };
   move_to("127.0.0.1");
-  it.add("web");
+  it.add("web", has_check ? 1h : 0h);
   testing::Seen seen;
   const auto watch = local->parts().backend->watch(testing::health_of("web"), {}, seen);
   it.simulation.run_for(1s);
@@ -269,6 +308,12 @@ TEST_CASE("a move between two addresses of one agent keeps a registration with a
   seen.answers.clear();
 
   move_to("127.0.0.2");
+  if (!has_check) {
+    REQUIRE(it.run_until([&] { return !seen.answers.empty(); }));
+    it.simulation.run_for(100ms);
+    CHECK(seen.rows() == 1);
+    seen.answers.clear();
+  }
   it.simulation.run_for(2min);
   CHECK(seen.answers.empty());
   CHECK(it.services_at(*local) == 1);

@@ -136,7 +136,8 @@ TEST_CASE_METHOD(TwoClients, "maintenance mode takes effect if its own request c
   CHECK(web_instances(fleet) == "c2:1 _service_maintenance:web ");
 }
 
-TEST_CASE_METHOD(TwoClients, "a copy without a lease stays while another process has the ID at the new agent",
+TEST_CASE_METHOD(TwoClients,
+                 "a service without a lease waits for the process that has its ID at the new agent",
                  "[failover]") {
   model::ServiceSpec other;
   other.service.name = "web";
@@ -149,7 +150,10 @@ TEST_CASE_METHOD(TwoClients, "a copy without a lease stays while another process
   const auto web = add(1, 0s);
   cut_off(first, 40s);
   reconnect(first, 15s);
-  CHECK(web_instances(fleet) == "c1:1 c2:9 ");
+  CHECK(web_instances(fleet) == "c2:9 ");
+  value_of(fleet, fleet.agent(second).parts().local->deregister_service("web", {}));
+  fleet.world.run_for(12s);
+  CHECK(web_instances(fleet) == "c2:1 ");
 }
 
 TEST_CASE_METHOD(TwoClients, "an agent's new address keeps an operator's maintenance mode", "[failover]") {
