@@ -62,6 +62,26 @@ class LintTest(unittest.TestCase):
         selection.git("mv", "tests/old_test.cc", "tests/staged_test.cc")
         self.assertEqual(selection.select(self.baseline), ["old.py"])
 
+    def test_a_passed_commit_spares_only_unchanged_files(self):
+        paths = ["lib/committed.cc", "lib/edited.cc", "lib/moved.cc", "lib/same.cc", "lib/untracked.cc"]
+        for path in "lib/committed.cc", "lib/edited.cc", "lib/same.cc":
+            write(path, f"// {path}\n")
+        passed = commit()
+        write("lib/committed.cc", "int changed;\n")
+        selection.git("mv", "lib/old.cc", "lib/moved.cc")
+        commit()
+        write("lib/edited.cc", "int changed;\n")
+        write("lib/untracked.cc", "")
+        self.assertEqual(set(paths) - set(selection.needing_tidy(paths, passed)), {"lib/same.cc"})
+
+    def test_changed_settings_spare_no_file(self):
+        for path in sorted(selection.TIDY_SETTINGS):
+            self.assertTrue((ROOT / path).exists())
+            passed = selection.git("rev-parse", "HEAD").strip()
+            write(path, "changed\n")
+            commit()
+            self.assertEqual(selection.needing_tidy(["lib/old.cc"], passed), ["lib/old.cc"])
+
     def test_findings_name_their_file_and_only_passes_are_cached(self):
         def check():
             with contextlib.redirect_stdout(io.StringIO()) as output:

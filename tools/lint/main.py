@@ -22,6 +22,7 @@ def eslint_passes(paths: list[str]) -> bool:
 def main() -> int:
     parser = argparse.ArgumentParser(prog="scripts/lint", description=__doc__)
     parser.add_argument("--cache", type=Path, required=True, help=argparse.SUPPRESS)
+    parser.add_argument("--passed-at", metavar="COMMIT", help="clang-tidy skips the files that are unchanged since then")
     parser.add_argument("files", nargs="*", help="default: every file that is not exempt")
     options = parser.parse_args()
     try:
@@ -40,6 +41,11 @@ def main() -> int:
     mypy = ["mypy", "--strict", "--follow-imports=silent", "--allow-untyped-calls", f"--cache-dir={options.cache}/mypy"]
     # These need MinGW's headers; tests/platforms/windows.sh compiles them with warnings as errors.
     files["c++"] = [path for path in files["c++"] if "/windows/" not in path]
+    if options.passed_at:
+        try:
+            files["c++"] = selection.needing_tidy(files["c++"], options.passed_at)
+        except subprocess.CalledProcessError:
+            parser.error(f"{options.passed_at} is not a commit of this repository")
     # Boost.Asio 1.74 cannot share a translation unit with standalone Asio.
     units = [[path for path in files["c++"] if ("boost_asio" in path) == boost] for boost in (False, True)]
     results = {

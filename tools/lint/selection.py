@@ -7,6 +7,7 @@ from pathlib import Path
 # Files of this commit predate the linters, except that clang-tidy already covered PRODUCT.
 BASELINE = "245e1ebfe1171d06c8c6f77fc9508d6627b925a7"
 PRODUCT = ("include/", "lib/", "daemon/")
+TIDY_SETTINGS = {".clang-tidy", "tools/lint/tidy.py", "tools/lint/accepted.txt"}
 
 
 def git(*arguments: str) -> str:
@@ -54,6 +55,16 @@ def code_lines(text: str) -> list[str]:
     return [line for line in text.splitlines() if line and not line.startswith("#include")]
 
 
+def changed_since(commit: str) -> set[str]:
+    return {*records("diff", "--name-only", "--no-renames", commit, "--"), *records("ls-files", "--others", "--exclude-standard")}
+
+
+def needing_tidy(paths: list[str], passed_at: str) -> list[str]:
+    """Leaves out the files that clang-tidy has passed at that commit, with the same content and settings."""
+    changed = changed_since(passed_at)
+    return paths if changed & TIDY_SETTINGS else [path for path in paths if path in changed]
+
+
 def select(baseline: str = BASELINE) -> list[str]:
     """Returns the files added since the baseline, and the product's C++ files whose code differs from it."""
     originals = baseline_paths(baseline)
@@ -65,5 +76,4 @@ def select(baseline: str = BASELINE) -> list[str]:
             return False
         return code_lines(git("show", f"{baseline}:{originals[path]}")) != code_lines(Path(path).read_text())
 
-    changed = records("diff", "--name-only", baseline) + records("ls-files", "--others", "--exclude-standard")
-    return sorted(path for path in set(changed) if language(path) and is_covered(path))
+    return sorted(path for path in changed_since(baseline) if language(path) and is_covered(path))
