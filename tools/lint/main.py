@@ -43,9 +43,11 @@ def main() -> int:
     files["c++"] = [path for path in files["c++"] if "/windows/" not in path]
     if options.passed_at:
         try:
-            files["c++"] = selection.needing_tidy(files["c++"], options.passed_at)
+            pending = selection.needing_tidy(files["c++"], options.passed_at)
         except subprocess.CalledProcessError:
             parser.error(f"{options.passed_at} is not a commit of this repository")
+        print(f"lint: clang-tidy skips {len(files['c++']) - len(pending)} files that passed at {options.passed_at}", flush=True)
+        files["c++"] = pending
     # Boost.Asio 1.74 cannot share a translation unit with standalone Asio.
     units = [[path for path in files["c++"] if ("boost_asio" in path) == boost] for boost in (False, True)]
     results = {
