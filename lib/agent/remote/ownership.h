@@ -32,10 +32,11 @@ enum class Owner : std::uint8_t {
 /// What an agent has under a service ID.
 struct ObservedService {
   Owner owner = Owner::kNobody;
-  std::map<std::string, std::string> checks{};  ///< their statuses, by ID
-  std::string node{};                           ///< in the catalog; empty if no check shows it
+  std::map<std::string, std::string> checks{};  ///< the statuses of its own checks, by ID
+  std::string node{};                           ///< in the catalog; empty if the response does not show it
   std::string lease_status{};                   ///< empty: it has no lease
   bool is_latest = false;                       ///< its lease shows that it is the claim's own registration
+  model::ServicePtr definition{};               ///< null if it is absent
 };
 
 /// The ID of the lease check, as lib/sdk/api registers it.

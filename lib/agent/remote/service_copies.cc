@@ -31,7 +31,9 @@ ServiceCopies::Holder& ServiceCopies::track(const AgentAddress& agent) {
 void ServiceCopies::note_sent(const AgentAddress& agent, const std::string& id, const std::string& token,
                               bool has_lease) {
   if (!link_.connections().has_alternatives()) return;
-  track(agent).copies.try_emplace(id, Copy{.token = token}).first->second.may_lack_lease |= !has_lease;
+  Copy& copy = track(agent).copies.try_emplace(id, Copy{.token = token}).first->second;
+  copy.may_lack_lease |= !has_lease;
+  copy.is_gone_if_agentless = false;
 }
 
 void ServiceCopies::note_read(const AgentAddress& agent, const std::string& id, const std::string& token,
@@ -40,10 +42,17 @@ void ServiceCopies::note_read(const AgentAddress& agent, const std::string& id, 
   Copy& copy = track(agent).copies.try_emplace(id, Copy{.token = token, .was_found = true}).first->second;
   copy.node = node;
   copy.may_lack_lease = !keeps_lease;
+  copy.is_gone_if_agentless = false;
 }
 
-void ServiceCopies::note_absent(const AgentAddress& agent, const std::string& id) {
-  if (const auto holder = holders_.find(agent); holder != holders_.end()) holder->second.copies.erase(id);
+void ServiceCopies::note_absent(const AgentAddress& agent, const std::string& id, const std::string& node) {
+  const Copy* const known = find(agent, id);
+  const bool is_agentless = node == model::kAgentlessNode || (known && known->node == model::kAgentlessNode);
+  for (auto& [address, holder] : holders_) {
+    if (address == agent) holder.copies.erase(id);
+    if (const auto copy = holder.copies.find(id); copy != holder.copies.end())
+      copy->second.is_gone_if_agentless |= is_agentless;
+  }
 }
 
 void ServiceCopies::set_token(const std::string& id, const std::string& token) {
@@ -174,14 +183,13 @@ void ServiceCopies::on_read(const AgentAddress& agent, const std::string& id, co
   if (copy == copies.end()) return remove_next(agent, id);
   const Result<ObservedService> seen = read_owner(ending, id, {.process = process_});
   if (!seen.ok()) return on_failed(agent, id, seen.status());
-  // Once a service is withdrawn, an agentless registration without a lease is probably another process's.
-  const bool is_unprovable = seen->node == model::kAgentlessNode && intent_(id) != Intent::kAtAgentInUse;
+  const bool is_gone = seen->node == model::kAgentlessNode && copy->second.is_gone_if_agentless;
   const bool is_own = seen->owner == Owner::kSelf &&
-                      (!seen->lease_status.empty() || (copy->second.may_lack_lease && !is_unprovable));
+                      (!seen->lease_status.empty() || (copy->second.may_lack_lease && !is_gone));
   if (is_own) copy->second.node = seen->node;
   if (!is_leftover(agent, id)) return remove_next(agent, id);
   if (!is_own) {
-    copies.erase(copy);
+    note_absent(agent, id, seen->node);
   } else if (intent_(id) == Intent::kAtAgentInUse && !was_read(in_use(), id)) {
     verify_(id);  // the next pass knows whether the registration is shared
   } else {

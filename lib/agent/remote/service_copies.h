@@ -51,7 +51,9 @@ class ServiceCopies {
   /// which is not about to be removed.
   void note_read(const AgentAddress& agent, const std::string& id, const std::string& token,
                  const std::string& node, bool keeps_lease);
-  void note_absent(const AgentAddress& agent, const std::string& id);
+  /// The agent has no registration of this process's. `node` is as in ObservedService, if a read has shown
+  /// it.
+  void note_absent(const AgentAddress& agent, const std::string& id, const std::string& node = {});
   /// An agent has accepted this token for the service, so it replaces those of all copies.
   void set_token(const std::string& id, const std::string& token);
 
@@ -72,6 +74,7 @@ class ServiceCopies {
     bool may_lack_lease = false;
     std::optional<std::string> node{};  ///< unset until a read has shown the copy
     bool was_found = false;
+    bool is_gone_if_agentless = false;  ///< because it has since been absent at an agentless server
   };
   struct Holder {
     std::map<std::string, Copy> copies;  ///< by service ID

@@ -94,7 +94,7 @@ ServiceCopies::Intent ServiceReconciler::intent() const {
 }
 
 void ServiceReconciler::set_maintenance(std::optional<std::string> reason, const Call& call, Done done) {
-  has_used_maintenance_ = true;
+  has_used_maintenance_ |= reason.has_value();
   enqueue(call, std::move(done), [this, reason = std::move(reason)](const Call& limits) {
     read(limits, [this, reason, limits](const Status& status) {
       const auto change = [this, reason, limits](const Status& result) {
@@ -155,7 +155,8 @@ void ServiceReconciler::deregister(const Call& call, Next next) {
 
 void ServiceReconciler::report(const std::string& check, std::string status, std::string output, Done done) {
   desired_->report(check, std::move(status), std::move(output), now());
-  needs_read_ |= check == lease_of(id_);  // the lease may be a successor's by now
+  // The check may be a successor's by now. With a lease, it is enough to find that out at each renewal.
+  needs_read_ |= claim_.notes.empty() ? owner_ != Owner::kSuccessor : check == lease_of(id_);
   await(std::move(done));
 }
 
@@ -258,34 +259,34 @@ void ServiceReconciler::read(const Call& call, Next next) {
 
 /// After a move, what looks like a successor may be an older copy of this process's, or a dead process's.
 Owner ServiceReconciler::owner_at(const AgentAddress& agent, const ObservedService& seen) const {
+  const bool has_lease = !seen.lease_status.empty();
+  const bool may_be_copy = copies_.may_lack_lease(agent, id_);
+  // The successor may have released its service.
+  if (seen.owner != Owner::kNobody && !has_lease && owner_ == Owner::kSuccessor && !may_be_copy)
+    return Owner::kSuccessor;
   if (seen.owner != Owner::kSuccessor || agent == home_) return seen.owner;
-  if (seen.lease_status.empty() && seen.node != model::kAgentlessNode && copies_.may_lack_lease(agent, id_))
-    return Owner::kSelf;
-  return seen.lease_status == model::kCritical ? Owner::kPredecessor : Owner::kSuccessor;
+  if (has_lease) return seen.lease_status == model::kCritical ? Owner::kPredecessor : Owner::kSuccessor;
+  if (seen.node == model::kAgentlessNode) return Owner::kSuccessor;
+  return may_be_copy ? Owner::kSelf : Owner::kPredecessor;
 }
 
 void ServiceReconciler::on_read(ObservedService seen) {
   const AgentAddress& agent = sent_to_.back();
   seen.owner = owner_at(agent, seen);
   const bool changed = std::exchange(owner_, seen.owner) != seen.owner;
-  if (!desired_) return;
-  if (owner_ == Owner::kSuccessor) {
-    if (changed) log_successor(seen);
-    // Without a lease, no renewal would notice that the successor has gone.
-    if (claim_.notes.empty() && !recheck_at_) recheck_at_ = now() + kStepTimeout;
-  }
-  if (changed && owner_ == Owner::kNobody) log(Level::kInfo, "the agent has lost it; registering it again");
   const bool keeps_lease = !seen.lease_status.empty() && !claim_.notes.empty();
   owner_ == Owner::kSelf ? copies_.note_read(agent, id_, token_, seen.node, keeps_lease)
-                         : copies_.note_absent(agent, id_);
+                         : copies_.note_absent(agent, id_, seen.node);
+  if (!desired_) return;
+  if (changed && owner_ == Owner::kSuccessor)
+    log(Level::kInfo,
+        "another process has registered the service ID; this process leaves it alone while that one runs");
+  if (changed && owner_ == Owner::kNobody) log(Level::kInfo, "the agent has lost it; registering it again");
+  // The move has cost the service its registration, and no renewal would notice that the ID is free again.
+  if (owner_ == Owner::kSuccessor && agent != home_ && claim_.notes.empty() && !recheck_at_)
+    recheck_at_ = now() + kStepTimeout;
   if (owner_ == Owner::kSelf && agent != home_) {
-    const bool is_shared = copies_.was_read(home_, id_) ? copies_.is_shared(agent, home_, id_)
-                                                        : seen.node == model::kAgentlessNode;
-    // It may be the same agent at a new address, and a replacement would end that maintenance mode.
-    const bool has_operator_maintenance = !has_used_maintenance_ &&
-                                          seen.checks.contains(desired_->maintenance_check()) &&
-                                          agent.url == home_.url && copies_.was_found(agent, id_);
-    if (!is_shared && !has_operator_maintenance) {
+    if (!is_same_registration(agent, seen)) {
       seen.owner = Owner::kPredecessor;  // a copy from before a move, which has missed all later changes
     } else if (seen.is_latest) {
       home_ = agent;
@@ -296,13 +297,14 @@ void ServiceReconciler::on_read(ObservedService seen) {
   desired_->observe(std::move(seen), now());
 }
 
-void ServiceReconciler::log_successor(const ObservedService& seen) const {
-  if (sent_to_.back() != home_ && seen.lease_status.empty())
-    return log(Level::kWarn, "not registered at " + sent_to_.back().address +
-                                 ", which has another registration of this ID without a lease; "
-                                 "deregister that one if its process has ended");
-  log(Level::kInfo,
-      "another process has registered the service ID; this process leaves it alone while that one runs");
+/// Whether `agent` shows the registration that `home_` has, rather than a copy of it.
+bool ServiceReconciler::is_same_registration(const AgentAddress& agent, const ObservedService& seen) const {
+  if (copies_.was_read(home_, id_) ? copies_.is_shared(agent, home_, id_)
+                                   : seen.node == model::kAgentlessNode)
+    return true;
+  // If it may be the same agent at a new address, a replacement must not end an operator's maintenance mode.
+  return !has_used_maintenance_ && seen.checks.contains(desired_->maintenance_check()) &&
+         agent.url == home_.url && copies_.was_found(agent, id_) && desired_->matches(seen);
 }
 
 void ServiceReconciler::write(Request request, const Call& call, Next next) {

@@ -81,6 +81,17 @@ struct TwoAgents : testing::RemoteWorld {
   std::unique_ptr<RemoteAgent> remote;
 };
 
+model::ServiceSpec successor_with_lease() {
+  model::ServiceSpec successor;
+  successor.service.name = "web";
+  successor.service.port = 80;
+  model::CheckSpec& lease = successor.checks.emplace_back();
+  lease.id = "lease:web";
+  lease.ttl = 1min;
+  lease.status = "passing";
+  return successor;
+}
+
 TEST_CASE("a move between the addresses of a name leaves no copy") {
   const Duration lease = GENERATE(Duration(0s), Duration(1h));
   const Duration outage = GENERATE(Duration(30s), Duration(10min));
@@ -198,13 +209,10 @@ TEST_CASE("agents of different clusters share nothing, although their nodes have
 TEST_CASE("a copy is removed although another process has the ID at the new agent") {
   TwoAgents it;
   it.add("web");
-  model::ServiceSpec successor;
-  successor.service.name = "web";
-  REQUIRE(it.wait_for(it.other->parts().local->register_service(successor, {})).ok());
+  REQUIRE(it.wait_for(it.other->parts().local->register_service(successor_with_lease(), {})).ok());
   it.switch_name(it.machine, it.other_machine);
   it.simulation.run_for(10s);
   CHECK(it.counts() == "0 1");
-  CHECK(it.warnings_with("without a lease") == 1);
   REQUIRE(it.wait_for(it.other->parts().local->deregister_service("web", {})).ok());
   REQUIRE(it.wait_for(it.remote->update_check("lease:web", "passing", "", {})).ok());
   it.simulation.run_for(1s);
@@ -216,15 +224,8 @@ TEST_CASE("a service without a lease leaves no copy for a successor, and returns
   CAPTURE(expires);
   TwoAgents it;
   it.add("web", 0s);
-  model::ServiceSpec successor;
-  successor.service.name = "web";
-  successor.service.port = 80;
-  model::CheckSpec& lease = successor.checks.emplace_back();
-  lease.id = "lease:web";
-  lease.ttl = 1min;
-  lease.status = "passing";
   auto& local = *it.other->parts().local;
-  REQUIRE(it.wait_for(local.register_service(successor, {})).ok());
+  REQUIRE(it.wait_for(local.register_service(successor_with_lease(), {})).ok());
   const auto port = [&] { return it.wait_for(local.services("", {}))->at(0).service->port; };
   it.switch_name(it.machine, it.other_machine);
   it.simulation.run_for(10s);

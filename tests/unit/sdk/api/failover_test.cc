@@ -120,7 +120,7 @@ TEST_CASE_METHOD(TwoClients, "a move replaces what an earlier run has left at th
     expired.ttl = 30s;
   }
   value_of(fleet, fleet.agent(second).parts().local->register_service(earlier, {}));
-  const auto web = add(1, 0s);
+  const auto web = add(1, GENERATE(Duration(0s), Duration(30s)));
   cut_off(first, 40s);
   reconnect(first, 15s);
   CHECK(web_instances(fleet) == "c2:1 ");
@@ -159,6 +159,14 @@ TEST_CASE_METHOD(TwoClients,
 TEST_CASE_METHOD(TwoClients, "an agent's new address keeps an operator's maintenance mode", "[failover]") {
   cut_off(second, 0s);
   const auto web = add(1, 0s);
+  if (GENERATE(false, true)) value_of(fleet, web.set_maintenance(false));
+  if (GENERATE(false, true)) {
+    model::CheckSpec of_node;
+    of_node.id = of_node.name = "disk";
+    of_node.ttl = 1h;
+    of_node.status = "passing";
+    value_of(fleet, fleet.agent(first).parts().local->register_check(of_node, {}));
+  }
   value_of(fleet, fleet.agent(first).parts().local->set_service_maintenance("web", true, "repairs", {}));
   fleet.world.run_for(5s);
   fleet.crash(first);
@@ -168,14 +176,73 @@ TEST_CASE_METHOD(TwoClients, "an agent's new address keeps an operator's mainten
   CHECK(web_instances(fleet) == "c1:1 _service_maintenance:web ");
 }
 
+TEST_CASE_METHOD(TwoClients, "a move does not inherit the maintenance mode of a different instance",
+                 "[failover]") {
+  const std::string difference = GENERATE("address", "port", "check");
+  CAPTURE(difference);
+  for (const std::size_t agent : {first, second})
+    fleet.world.add_env("agents").set_address(fleet.machine(agent).address());
+  host.emplace(machine, AgentOptions{.mode = Mode::kRemote, .remote_urls = {"http://agents:8500"}});
+  model::ServiceSpec earlier;
+  earlier.service.name = "web";
+  earlier.service.address = difference == "address" ? "192.0.2.9" : "192.0.2.1";
+  earlier.service.port = difference == "port" ? 9 : 1;
+  if (difference == "check") earlier.checks.emplace_back().ttl = 30s;
+  auto& local = *fleet.agent(second).parts().local;
+  value_of(fleet, local.register_service(earlier, {}));
+  value_of(fleet, local.set_service_maintenance("web", true, "draining", {}));
+  const auto web = add(1, 0s);
+  cut_off(first, 40s);
+  reconnect(first, 15s);
+  CHECK(web_instances(fleet) == "c2:1 ");
+}
+
+TEST_CASE_METHOD(TwoClients, "a replaced process follows a successor without a lease and leaves it alone",
+                 "[failover]") {
+  const auto web = add(1, 30s);
+  const FleetHost next(fleet.world.add_env("next"), at_two_clients());
+  const auto successor = value_of(fleet, next.registry().add(web_service(2, 0s)));
+  fleet.world.run_for(15s);
+  fleet.world.pause(machine, 1min);
+  fleet.crash(first);
+  fleet.world.run_for(3min);
+  CHECK_THAT(web_instances(fleet), Catch::EndsWith("c2:2 "));
+}
+
+TEST_CASE("a move from an agentless server to an agent leaves no copy", "[failover]") {
+  const std::string next = GENERATE("stay", "deregister", "deregister at once", "successor");
+  CAPTURE(next);
+  node::Fleet fleet(1, 3, [](agent::Config& config) { config.agentless.enabled = config.server; });
+  fleet.add("c1");
+  fleet.world.run_for(30s);
+  env::SimEnv& machine = fleet.world.add_env("host");
+  const FleetHost host(machine, {.mode = Mode::kRemote, .remote_urls = {"http://s1:8500", "http://c1:8500"}});
+  const FleetHost other(fleet.world.add_env("other"),
+                        {.mode = Mode::kRemote, .remote_urls = {"http://c1:8500"}});
+  auto web = value_of(fleet, host.registry().add(web_service(1, 0s)));
+  Registration successor;
+  if (next == "successor") successor = value_of(fleet, other.registry().add(web_service(2, 30s)));
+  fleet.world.block(machine, fleet.machine(0));
+  fleet.world.reset_streams(machine, fleet.machine(0));
+  if (next != "deregister at once") fleet.world.run_for(40s);
+  if (next.starts_with("deregister")) value_of(fleet, web.deregister());
+  fleet.world.unblock(machine, fleet.machine(0));
+  fleet.world.run_for(30s);
+  CHECK(web_instances(fleet, 2) == (next == "stay" ? "c1:1 " : next == "successor" ? "c1:2 " : ""));
+}
+
 TEST_CASE_METHOD(AgentlessServers, "a deregistered service spares a later one at a previous server",
                  "[failover]") {
   auto web = value_of(fleet, host->registry().add(web_service(1, 0s)));
   fleet.world.block(machine, fleet.machine(0));
   fleet.world.run_for(20s);
-  value_of(fleet, web.deregister());
   const FleetHost later(fleet.world.add_env("later"),
                         {.mode = Mode::kRemote, .remote_urls = {"http://s3:8500"}});
+  const bool is_absent_already = GENERATE(false, true);
+  if (is_absent_already)
+    value_of(fleet, value_of(fleet, later.registry().add(web_service(2, 0s))).deregister());
+  fleet.world.run_for(1s);
+  value_of(fleet, web.deregister());
   const auto successor = value_of(fleet, later.registry().add(web_service(2, 0s)));
   fleet.world.run_for(20s);
   fleet.world.unblock(machine, fleet.machine(0));

@@ -117,6 +117,47 @@ TEST_CASE("a replaced process gets its ID back if the successor exits or crashes
   CHECK(port() == 1);
 }
 
+TEST_CASE("a replaced process's released service does not return after its successor", "[remote_agent]") {
+  RemoteWorld world;
+  const auto next = world.start({.mode = Mode::kRemote, .remote_urls = {"http://server:8500"}}, "next");
+  Registration old = world.take(world.client->registry().add({.name = "web", .port = 1}));
+  Registration successor = world.take(next->registry().add({.name = "web", .port = 2}));
+  old.release();
+  world.simulation.run_for(30s);
+  world.take(successor.deregister());
+  world.simulation.run_for(1min);
+  CHECK(world.take(world.server->registry().find("web")).value->empty());
+}
+
+TEST_CASE("a replaced process without a lease leaves a released successor alone", "[remote_agent]") {
+  RemoteWorld world;
+  const auto next = world.start({.mode = Mode::kRemote, .remote_urls = {"http://server:8500"}}, "next");
+  Registration old = world.take(world.client->registry().add({.name = "web", .port = 1, .lease = 0s}));
+  Registration successor = world.take(next->registry().add({.name = "web", .port = 2}));
+  world.take(old.set_maintenance(true));
+  successor.release();
+  world.simulation.run_for(1min);
+  world.take(old.deregister());
+  const auto found = world.take(world.server->registry().find("web")).value;
+  REQUIRE(found->size() == 1);
+  CHECK(found->front()->port == 2);
+}
+
+TEST_CASE("a replaced process without a lease does not report its successor's checks", "[remote_agent]") {
+  RemoteWorld world;
+  const auto next = world.start({.mode = Mode::kRemote, .remote_urls = {"http://server:8500"}}, "next");
+  ServiceSpec web{.name = "web", .checks = {{.probe = TtlCheck{10min}}}, .lease = 0s};
+  Registration old = world.take(world.client->registry().add(web));
+  web.lease = 30s;
+  Registration successor = world.take(next->registry().add(web));
+  REQUIRE(successor.report(Health::kCritical).ok());
+  for (int second = 0; second < 30; ++second) {
+    REQUIRE(old.report(Health::kPassing).ok());
+    world.simulation.run_for(1s);
+    REQUIRE(world.take(world.server->registry().find("web")).value->empty());
+  }
+}
+
 TEST_CASE("a removal does not overtake the next registration of its ID", "[remote_agent]") {
   RemoteWorld world;
   (void)world.take(world.client->registry().add({.name = "web"}));
