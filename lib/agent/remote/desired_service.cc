@@ -33,15 +33,6 @@ Duration DesiredService::lease() const {
   return found == reports_.end() ? Duration::zero() : found->second.ttl;
 }
 
-bool DesiredService::matches(const ObservedService& seen) const {
-  const auto is_known = [&](const auto& check) {
-    return check.first == maintenance_check() ||
-           std::ranges::find(spec_.checks, check.first, &model::CheckSpec::id) != spec_.checks.end();
-  };
-  return seen.definition && seen.definition->address == spec_.service.address &&
-         seen.definition->port == spec_.service.port && std::ranges::all_of(seen.checks, is_known);
-}
-
 void DesiredService::mark(const std::string& part) {
   if (std::ranges::find(pending_, part) == pending_.end()) pending_.push_back(part);
 }

@@ -31,8 +31,6 @@ class DesiredService {
   bool has_ttl_check(const std::string& check) const { return reports_.contains(check); }
   /// 0: none.
   Duration lease() const;
-  /// Whether `seen` has this address and port, and no other checks except maintenance mode.
-  bool matches(const ObservedService& seen) const;
 
   /// \name Changes of the desired state
   /// @{

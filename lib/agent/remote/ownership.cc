@@ -18,6 +18,10 @@ constexpr std::size_t kSignatureDigits = 20;
 
 std::string signature_end(const std::string& process) { return " by process " + process; }
 
+model::ServiceAddress endpoint_of(const model::ServiceInstance& service) {
+  return {service.address.str(), service.port};
+}
+
 Owner owner_by_lease(const model::HealthCheck& lease, const Claim& claim) {
   const std::string_view notes = base::trim(lease.notes.view());
   if (notes.ends_with(signature_end(claim.process))) return Owner::kSelf;
@@ -43,9 +47,9 @@ void sign_lease(model::ServiceSpec& spec, const std::string& process, Duration t
 Claim claim_of(const model::ServiceSpec& spec, const std::string& process) {
   const std::string lease = lease_of(id_of(spec));
   for (const model::CheckSpec& check : spec.checks) {
-    if (check.id == lease) return {process, check.notes};
+    if (check.id == lease) return {process, check.notes, endpoint_of(spec.service)};
   }
-  return {process, {}};
+  return {process, {}, endpoint_of(spec.service)};
 }
 
 Request owner_request(const std::string& service) {
@@ -57,9 +61,7 @@ Request owner_request(const std::string& service) {
 Result<ObservedService> read_owner(const Ending& ending, const std::string& service, const Claim& claim) {
   if (!ending.response.ok()) return ending.response.status();
   const http1::ClientResponse& response = *ending.response;
-  ObservedService seen;
-  if (!response.header(model::kAgentlessHeader).empty()) seen.node = model::kAgentlessNode;
-  if (response.status == 404) return seen;
+  if (response.status == 404) return ObservedService();
   // The status also reports the health.
   const bool has_health = response.status == 200 || response.status == 429 || response.status == 503;
   const auto health = read_health(response.body);
@@ -68,11 +70,15 @@ Result<ObservedService> read_owner(const Ending& ending, const std::string& serv
     return failure.ok() ? makes_no_sense("expected a service with its checks") : failure;
   }
   const std::string lease = lease_of(service);
-  seen.owner = claim.notes.empty() ? Owner::kSelf : Owner::kSuccessor;
-  seen.definition = health->front().service;
-  for (const model::CheckPtr& check : health->front().checks) {
-    if (seen.node.empty()) seen.node = check->node.str();
-    if (check->service_id.empty()) continue;
+  ObservedService seen{claim.notes.empty() ? Owner::kSelf : Owner::kSuccessor};
+  seen.endpoint = endpoint_of(*health->front().service);
+  const auto& checks = health->front().checks;
+  if (!response.header(model::kAgentlessHeader).empty()) {
+    seen.node = model::kAgentlessNode;
+  } else if (!checks.empty()) {
+    seen.node = checks.front()->node.str();
+  }
+  for (const model::CheckPtr& check : checks) {
     seen.checks[check->check_id.str()] = check->status.str();
     if (check->check_id.view() != lease) continue;
     seen.owner = owner_by_lease(*check, claim);

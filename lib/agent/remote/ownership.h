@@ -20,6 +20,8 @@ namespace discovery::remote {
 struct Claim {
   std::string process{};  ///< random, and the same for all of its registrations
   std::string notes{};    ///< of the lease check; empty: the service has no lease
+  /// All that a registration without a lease shows of its process.
+  model::ServiceAddress endpoint{};
 };
 
 enum class Owner : std::uint8_t {
@@ -32,11 +34,11 @@ enum class Owner : std::uint8_t {
 /// What an agent has under a service ID.
 struct ObservedService {
   Owner owner = Owner::kNobody;
-  std::map<std::string, std::string> checks{};  ///< the statuses of its own checks, by ID
-  std::string node{};                           ///< in the catalog; empty if the response does not show it
+  std::map<std::string, std::string> checks{};  ///< their statuses, by ID
+  std::string node{};                           ///< in the catalog; empty if no check shows it
   std::string lease_status{};                   ///< empty: it has no lease
   bool is_latest = false;                       ///< its lease shows that it is the claim's own registration
-  model::ServicePtr definition{};               ///< null if it is absent
+  model::ServiceAddress endpoint{};
 };
 
 /// The ID of the lease check, as lib/sdk/api registers it.

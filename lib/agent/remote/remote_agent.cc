@@ -65,6 +65,9 @@ class RemoteAgent::Impl final : public std::enable_shared_from_this<Impl>, priva
     for_each_service(&ServiceReconciler::on_default_token_changed);
     if (self_retry_.is_failing()) learn_self();
   }
+  void release_service(const std::string& id) {
+    if (services_.contains(id)) services_.at(id).release();
+  }
   bool is_removing() const {
     return std::ranges::any_of(services_, [](const auto& each) { return each.second.is_removing(); });
   }
@@ -420,6 +423,8 @@ Async<std::vector<model::ServiceHealth>> RemoteAgent::service_health_by_name(std
 
 void RemoteAgent::on_token_changed() { impl_->on_token_changed(); }
 bool RemoteAgent::is_removing() const { return impl_->is_removing(); }
+void RemoteAgent::release_service(const std::string& id) { impl_->release_service(id); }
+
 void RemoteAgent::retry_now() { impl_->for_each_service(&ServiceReconciler::retry_now); }
 
 model::AgentSelf RemoteAgent::self() const { return impl_->self(); }

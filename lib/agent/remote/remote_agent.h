@@ -54,6 +54,8 @@ class RemoteAgent final : public model::LocalAgent {
   Async<model::AgentSelf> fetch_self(Call call);
   /// Call this after Options::token has changed. Threads: the loop's.
   void on_token_changed();
+  /// The service outlives the program from now on. Threads: the loop's.
+  void release_service(const std::string& id);
   /// Repeats failed changes without their pause. Threads: the loop's.
   void retry_now();
   /// Whether a deregistration is still being retried. Threads: the loop's.

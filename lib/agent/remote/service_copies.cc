@@ -28,31 +28,29 @@ ServiceCopies::Holder& ServiceCopies::track(const AgentAddress& agent) {
   return entry->second;
 }
 
+ServiceCopies::Copy& ServiceCopies::record(const AgentAddress& agent, const std::string& id, Copy initial,
+                                           const model::ServiceAddress& endpoint) {
+  Copy& copy = track(agent).copies.try_emplace(id, std::move(initial)).first->second;
+  if (std::ranges::count(copy.endpoints, endpoint) == 0) copy.endpoints.push_back(endpoint);
+  return copy;
+}
+
 void ServiceCopies::note_sent(const AgentAddress& agent, const std::string& id, const std::string& token,
-                              bool has_lease) {
+                              const Claim& claim) {
   if (!link_.connections().has_alternatives()) return;
-  Copy& copy = track(agent).copies.try_emplace(id, Copy{.token = token}).first->second;
-  copy.may_lack_lease |= !has_lease;
-  copy.is_gone_if_agentless = false;
+  record(agent, id, {.token = token}, claim.endpoint).may_lack_lease |= claim.notes.empty();
 }
 
 void ServiceCopies::note_read(const AgentAddress& agent, const std::string& id, const std::string& token,
-                              const std::string& node, bool keeps_lease) {
+                              const Claim& claim, const ObservedService& seen) {
   if (!link_.connections().has_alternatives()) return;
-  Copy& copy = track(agent).copies.try_emplace(id, Copy{.token = token, .was_found = true}).first->second;
-  copy.node = node;
-  copy.may_lack_lease = !keeps_lease;
-  copy.is_gone_if_agentless = false;
+  Copy& copy = record(agent, id, {.token = token, .was_found = true}, claim.endpoint);
+  copy.node = seen.node;
+  copy.may_lack_lease = seen.lease_status.empty() || claim.notes.empty();
 }
 
-void ServiceCopies::note_absent(const AgentAddress& agent, const std::string& id, const std::string& node) {
-  const Copy* const known = find(agent, id);
-  const bool is_agentless = node == model::kAgentlessNode || (known && known->node == model::kAgentlessNode);
-  for (auto& [address, holder] : holders_) {
-    if (address == agent) holder.copies.erase(id);
-    if (const auto copy = holder.copies.find(id); copy != holder.copies.end())
-      copy->second.is_gone_if_agentless |= is_agentless;
-  }
+void ServiceCopies::note_absent(const AgentAddress& agent, const std::string& id) {
+  if (const auto holder = holders_.find(agent); holder != holders_.end()) holder->second.copies.erase(id);
 }
 
 void ServiceCopies::set_token(const std::string& id, const std::string& token) {
@@ -66,6 +64,13 @@ const ServiceCopies::Copy* ServiceCopies::find(const AgentAddress& agent, const 
   if (holder == holders_.end()) return nullptr;
   const auto copy = holder->second.copies.find(id);
   return copy == holder->second.copies.end() ? nullptr : &copy->second;
+}
+
+bool ServiceCopies::has_used(const std::string& id, const model::ServiceAddress& endpoint) const {
+  return std::ranges::any_of(holders_, [&](const auto& holder) {
+    const Copy* const copy = find(holder.first, id);
+    return copy != nullptr && std::ranges::count(copy->endpoints, endpoint) > 0;
+  });
 }
 
 bool ServiceCopies::is_shared(const AgentAddress& first, const AgentAddress& second,
@@ -162,8 +167,11 @@ void ServiceCopies::on_addresses(const AgentAddress& agent,
   // The agent of a previous URL may have a new address. A read shows whether the copies are there.
   const bool has_one = std::ranges::count(*addresses, addresses->front()) == std::ssize(*addresses);
   if (!is_news || !has_one || agent.url == in_use().url) return;
-  for (const auto& [id, copy] : holder.copies)
-    note_sent({agent.url, addresses->front()}, id, copy.token, !copy.may_lack_lease);
+  for (const auto& [id, copy] : holder.copies) {
+    for (const model::ServiceAddress& endpoint : copy.endpoints)
+      record({agent.url, addresses->front()}, id, {.token = copy.token}, endpoint).may_lack_lease |=
+          copy.may_lack_lease;
+  }
 }
 
 void ServiceCopies::remove_next(const AgentAddress& agent, const std::string& after) {
@@ -183,13 +191,13 @@ void ServiceCopies::on_read(const AgentAddress& agent, const std::string& id, co
   if (copy == copies.end()) return remove_next(agent, id);
   const Result<ObservedService> seen = read_owner(ending, id, {.process = process_});
   if (!seen.ok()) return on_failed(agent, id, seen.status());
-  const bool is_gone = seen->node == model::kAgentlessNode && copy->second.is_gone_if_agentless;
-  const bool is_own = seen->owner == Owner::kSelf &&
-                      (!seen->lease_status.empty() || (copy->second.may_lack_lease && !is_gone));
+  const bool is_own =
+      seen->owner == Owner::kSelf &&
+      (!seen->lease_status.empty() || (copy->second.may_lack_lease && has_used(id, seen->endpoint)));
   if (is_own) copy->second.node = seen->node;
   if (!is_leftover(agent, id)) return remove_next(agent, id);
   if (!is_own) {
-    note_absent(agent, id, seen->node);
+    copies.erase(copy);
   } else if (intent_(id) == Intent::kAtAgentInUse && !was_read(in_use(), id)) {
     verify_(id);  // the next pass knows whether the registration is shared
   } else {

@@ -8,6 +8,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "lib/agent/remote/link.h"
 #include "lib/agent/remote/ownership.h"
@@ -46,14 +47,12 @@ class ServiceCopies {
                 std::function<void(const std::string&)> verify);
 
   /// The agent may have received a registration, with `token` or else the default token.
-  void note_sent(const AgentAddress& agent, const std::string& id, const std::string& token, bool has_lease);
-  /// A read has shown this process's registration, on ObservedService::node. `keeps_lease`: it has a lease,
-  /// which is not about to be removed.
+  void note_sent(const AgentAddress& agent, const std::string& id, const std::string& token,
+                 const Claim& claim);
+  /// A read has shown this process's registration, which should be as in `claim`.
   void note_read(const AgentAddress& agent, const std::string& id, const std::string& token,
-                 const std::string& node, bool keeps_lease);
-  /// The agent has no registration of this process's. `node` is as in ObservedService, if a read has shown
-  /// it.
-  void note_absent(const AgentAddress& agent, const std::string& id, const std::string& node = {});
+                 const Claim& claim, const ObservedService& seen);
+  void note_absent(const AgentAddress& agent, const std::string& id);
   /// An agent has accepted this token for the service, so it replaces those of all copies.
   void set_token(const std::string& id, const std::string& token);
 
@@ -74,7 +73,7 @@ class ServiceCopies {
     bool may_lack_lease = false;
     std::optional<std::string> node{};  ///< unset until a read has shown the copy
     bool was_found = false;
-    bool is_gone_if_agentless = false;  ///< because it has since been absent at an agentless server
+    std::vector<model::ServiceAddress> endpoints{};  ///< of the definitions that it may have
   };
   struct Holder {
     std::map<std::string, Copy> copies;  ///< by service ID
@@ -95,6 +94,10 @@ class ServiceCopies {
   const AgentAddress& in_use() const { return link_.connections().current(); }
   Duration now() const { return link_.env().clock().monotonic(); }
   Holder& track(const AgentAddress& agent);
+  Copy& record(const AgentAddress& agent, const std::string& id, Copy initial,
+               const model::ServiceAddress& endpoint);
+  /// At any agent, because several may show one registration.
+  bool has_used(const std::string& id, const model::ServiceAddress& endpoint) const;
   const Copy* find(const AgentAddress& agent, const std::string& id) const;
   bool is_leftover(const AgentAddress& agent, const std::string& id) const;
   void sweep_later();

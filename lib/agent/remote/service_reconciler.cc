@@ -60,6 +60,7 @@ void ServiceReconciler::on_added(model::ServiceSpec spec, const std::string& tok
   is_adding_ = false;
   note_registration(status, token, claim_of(spec, claim_.process));
   if (!status.ok() && status.code() != Code::kUnknownOutcome) return;
+  successor_at_.reset();
   undo_again_ |= !status.ok();
   if (!status.ok() && desired_) return desired_->undo(spec);
   claim_ = claim_of(spec, claim_.process);
@@ -70,6 +71,7 @@ void ServiceReconciler::on_added(model::ServiceSpec spec, const std::string& tok
   if (!status.ok()) return;
   desired_.emplace(std::move(spec), now());
   owner_ = Owner::kSelf;
+  is_released_ = false;
 }
 
 void ServiceReconciler::note_registration(const Status& status, const std::string& token,
@@ -80,7 +82,7 @@ void ServiceReconciler::note_registration(const Status& status, const std::strin
   // Without a lease, a copy cannot be told from another process's, which a failed call must leave alone.
   if (!status.ok() && claim.notes.empty() && !desired_) return;
   for (const AgentAddress& agent : std::exchange(unconfirmed_, {}))
-    copies_.note_sent(agent, id_, token, !claim.notes.empty());
+    copies_.note_sent(agent, id_, token, claim);
   if (!status.ok()) return;
   copies_.set_token(id_, token);
   home_ = sent_to_.back();
@@ -89,6 +91,7 @@ void ServiceReconciler::note_registration(const Status& status, const std::strin
 ServiceCopies::Intent ServiceReconciler::intent() const {
   using enum ServiceCopies::Intent;
   if (is_adding_) return kMoving;
+  if (is_handed_over()) return kGone;
   if (!desired_ || owner_ == Owner::kSuccessor) return kWithdrawing;
   return home_ == link_.connections().current() ? kAtAgentInUse : kMoving;
 }
@@ -156,7 +159,7 @@ void ServiceReconciler::deregister(const Call& call, Next next) {
 void ServiceReconciler::report(const std::string& check, std::string status, std::string output, Done done) {
   desired_->report(check, std::move(status), std::move(output), now());
   // The check may be a successor's by now. With a lease, it is enough to find that out at each renewal.
-  needs_read_ |= claim_.notes.empty() ? owner_ != Owner::kSuccessor : check == lease_of(id_);
+  needs_read_ |= claim_.notes.empty() || check == lease_of(id_);
   await(std::move(done));
 }
 
@@ -170,6 +173,11 @@ void ServiceReconciler::remove_check(const std::string& check, Done done) {
 void ServiceReconciler::await(Done done) {
   complete(std::exchange(waiter_, std::move(done)), {});
   advance();
+}
+
+void ServiceReconciler::release() {
+  is_released_ = true;
+  if (claim_.notes.empty()) verify();  // otherwise the removal of the lease does
 }
 
 void ServiceReconciler::verify() {
@@ -259,29 +267,25 @@ void ServiceReconciler::read(const Call& call, Next next) {
 
 /// After a move, what looks like a successor may be an older copy of this process's, or a dead process's.
 Owner ServiceReconciler::owner_at(const AgentAddress& agent, const ObservedService& seen) const {
-  const bool has_lease = !seen.lease_status.empty();
-  const bool may_be_copy = copies_.may_lack_lease(agent, id_);
-  // The successor may have released its service.
-  if (seen.owner != Owner::kNobody && !has_lease && owner_ == Owner::kSuccessor && !may_be_copy)
-    return Owner::kSuccessor;
+  const bool lacks_lease = seen.owner != Owner::kNobody && seen.lease_status.empty();
+  if (lacks_lease && successor_at_ == agent) return Owner::kSuccessor;  // which has released its service
   if (seen.owner != Owner::kSuccessor || agent == home_) return seen.owner;
-  if (has_lease) return seen.lease_status == model::kCritical ? Owner::kPredecessor : Owner::kSuccessor;
-  if (seen.node == model::kAgentlessNode) return Owner::kSuccessor;
-  return may_be_copy ? Owner::kSelf : Owner::kPredecessor;
+  if (lacks_lease && seen.node != model::kAgentlessNode && copies_.may_lack_lease(agent, id_))
+    return Owner::kSelf;
+  return seen.lease_status == model::kCritical ? Owner::kPredecessor : Owner::kSuccessor;
 }
 
 void ServiceReconciler::on_read(ObservedService seen) {
+  if (is_handed_over()) return;
   const AgentAddress& agent = sent_to_.back();
   seen.owner = owner_at(agent, seen);
   const bool changed = std::exchange(owner_, seen.owner) != seen.owner;
-  const bool keeps_lease = !seen.lease_status.empty() && !claim_.notes.empty();
-  owner_ == Owner::kSelf ? copies_.note_read(agent, id_, token_, seen.node, keeps_lease)
-                         : copies_.note_absent(agent, id_, seen.node);
+  successor_at_ = owner_ == Owner::kSuccessor ? std::optional(agent) : std::nullopt;
   if (!desired_) return;
-  if (changed && owner_ == Owner::kSuccessor)
-    log(Level::kInfo,
-        "another process has registered the service ID; this process leaves it alone while that one runs");
+  if (changed && owner_ == Owner::kSuccessor) log_successor(seen);
   if (changed && owner_ == Owner::kNobody) log(Level::kInfo, "the agent has lost it; registering it again");
+  owner_ == Owner::kSelf ? copies_.note_read(agent, id_, token_, claim_, seen)
+                         : copies_.note_absent(agent, id_);
   // The move has cost the service its registration, and no renewal would notice that the ID is free again.
   if (owner_ == Owner::kSuccessor && agent != home_ && claim_.notes.empty() && !recheck_at_)
     recheck_at_ = now() + kStepTimeout;
@@ -304,7 +308,16 @@ bool ServiceReconciler::is_same_registration(const AgentAddress& agent, const Ob
     return true;
   // If it may be the same agent at a new address, a replacement must not end an operator's maintenance mode.
   return !has_used_maintenance_ && seen.checks.contains(desired_->maintenance_check()) &&
-         agent.url == home_.url && copies_.was_found(agent, id_) && desired_->matches(seen);
+         agent.url == home_.url && copies_.was_found(agent, id_) && seen.endpoint == claim_.endpoint;
+}
+
+void ServiceReconciler::log_successor(const ObservedService& seen) const {
+  if (sent_to_.back() != home_ && seen.lease_status.empty())
+    return log(Level::kWarn, "not registered at " + sent_to_.back().address +
+                                 ", which has another registration of this ID without a lease; "
+                                 "deregister that one if its process has ended");
+  log(Level::kInfo,
+      "another process has registered the service ID; this process leaves it alone while that one runs");
 }
 
 void ServiceReconciler::write(Request request, const Call& call, Next next) {

@@ -55,6 +55,8 @@ class ServiceReconciler final : private Link::Observer {
   void remove_check(const std::string& check, Done done);
   /// @}
 
+  /// The registration outlives the process from now on, so it is not restored after a successor.
+  void release();
   ServiceCopies::Intent intent() const;
   bool is_removing() const noexcept { return removing_since_.has_value(); }
   /// Compares with the agent's state now.
@@ -82,6 +84,7 @@ class ServiceReconciler final : private Link::Observer {
   void note_registration(const Status& status, const std::string& token, const Claim& claim);
   /// A change that a move has taken to an old copy must be repeated.
   bool is_applied(const Status& status) const { return status.ok() && sent_to_.back() == home_; }
+  bool is_handed_over() const { return desired_ && is_released_ && successor_at_ == home_; }
   void change_maintenance(const std::optional<std::string>& reason, const Call& call);
   void deregister(const Call& call, Next next);
   void reconcile();
@@ -89,6 +92,7 @@ class ServiceReconciler final : private Link::Observer {
   void read(const Call& call, Next next);
   Owner owner_at(const AgentAddress& agent, const ObservedService& seen) const;
   void on_read(ObservedService seen);
+  void log_successor(const ObservedService& seen) const;
   bool is_same_registration(const AgentAddress& agent, const ObservedService& seen) const;
   void write(Request request, const Call& call, Next next);
   void send(Request request, const Call& call, Connections::Done done);
@@ -111,7 +115,9 @@ class ServiceReconciler final : private Link::Observer {
   std::vector<AgentAddress> sent_to_;   ///< by the latest request; a response comes from the last one
   std::set<AgentAddress> unconfirmed_;  ///< may have a registration that `copies_` does not know
   AgentAddress home_;  ///< the agent that has received the changes since the latest registration
+  std::optional<AgentAddress> successor_at_;  ///< set if the latest read has shown one
   Duration step_began_{};
+  bool is_released_ = false;
   bool undo_again_ = false;  ///< at `recheck_at_`
   bool needs_read_ = false;
   bool busy_ = false;

@@ -41,7 +41,7 @@ class RemoteStack final : public ModeStack {
   void deregister_service(const std::string& id, const Call& call, Done done) override;
   void set_maintenance(const std::string& id, bool enable, const std::string& reason, const Call& call,
                        Done done) override;
-  void release_service(const std::string& /*id*/) override {}
+  void release_service(const std::string& id) override { agent_->release_service(id); }
 
   remote::RemoteBackend& backend() noexcept { return *backend_; }
 

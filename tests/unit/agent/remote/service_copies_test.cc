@@ -219,6 +219,19 @@ TEST_CASE("a copy is removed although another process has the ID at the new agen
   CHECK(it.counts() == "0 1");
 }
 
+TEST_CASE("a move leaves another registration without a lease alone, with a warning") {
+  TwoAgents it;
+  it.add("web");
+  model::ServiceSpec neighbour = successor_with_lease();
+  neighbour.checks.clear();
+  REQUIRE(it.wait_for(it.other->parts().local->register_service(neighbour, {})).ok());
+  it.switch_name(it.machine, it.other_machine);
+  it.simulation.run_for(5min);
+  REQUIRE(it.wait_for(it.remote->deregister_service("web", {})).ok());
+  CHECK(it.counts() == "0 1");
+  CHECK(it.warnings_with("without a lease") == 1);
+}
+
 TEST_CASE("a service without a lease leaves no copy for a successor, and returns after it") {
   const bool expires = GENERATE(false, true);
   CAPTURE(expires);
@@ -374,7 +387,7 @@ struct ScriptedCopies : OddWorld {
 TEST_CASE_METHOD(ScriptedCopies, "only the latest agents are remembered") {
   answer = [](const std::string&) { return Script{http(404, "")}; };
   for (int agent = 1; agent <= 40; ++agent) {
-    copies.note_sent({0, "127.0.0." + std::to_string(agent)}, "at-" + std::to_string(agent) + "-", {}, true);
+    copies.note_sent({0, "127.0.0." + std::to_string(agent)}, "at-" + std::to_string(agent) + "-", {}, {});
     world.run_for(1ms);
   }
   world.run_for(10s);
@@ -386,8 +399,8 @@ TEST_CASE_METHOD(ScriptedCopies, "only the latest agents are remembered") {
 TEST_CASE_METHOD(ScriptedCopies, "copies stay while a service moves, and a refusal slows their removal") {
   answer = [](const std::string&) { return Script{http(403, "Permission denied")}; };
   intent = ServiceCopies::Intent::kMoving;
-  copies.note_sent({0, "127.0.0.1"}, "web", {}, true);
-  copies.note_read(link.connections().current(), "web", {}, "other", true);
+  copies.note_sent({0, "127.0.0.1"}, "web", {}, {});
+  copies.note_read(link.connections().current(), "web", {}, {}, {.node = "other"});
   world.run_for(10s);
   CHECK(count("/web") == 0);
   intent = ServiceCopies::Intent::kAtAgentInUse;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 
@@ -120,7 +121,13 @@ TEST_CASE_METHOD(TwoClients, "a move replaces what an earlier run has left at th
     expired.ttl = 30s;
   }
   value_of(fleet, fleet.agent(second).parts().local->register_service(earlier, {}));
-  const auto web = add(1, GENERATE(Duration(0s), Duration(30s)));
+  const auto web = add(1, 0s);
+  if (GENERATE(false, true)) {  // a successor at the first agent does not count at the second
+    const FleetHost next(fleet.world.add_env("next"), at_two_clients());
+    auto successor = value_of(fleet, next.registry().add(web_service(2, 30s)));
+    value_of(fleet, web.set_maintenance(false));
+    value_of(fleet, successor.deregister());
+  }
   cut_off(first, 40s);
   reconnect(first, 15s);
   CHECK(web_instances(fleet) == "c2:1 ");
@@ -161,11 +168,12 @@ TEST_CASE_METHOD(TwoClients, "an agent's new address keeps an operator's mainten
   const auto web = add(1, 0s);
   if (GENERATE(false, true)) value_of(fleet, web.set_maintenance(false));
   if (GENERATE(false, true)) {
-    model::CheckSpec of_node;
-    of_node.id = of_node.name = "disk";
-    of_node.ttl = 1h;
-    of_node.status = "passing";
-    value_of(fleet, fleet.agent(first).parts().local->register_check(of_node, {}));
+    model::CheckSpec added;
+    added.id = added.name = "disk";
+    added.service_id = "web";
+    added.ttl = 1h;
+    added.status = "passing";
+    value_of(fleet, fleet.agent(first).parts().local->register_check(added, {}));
   }
   value_of(fleet, fleet.agent(first).parts().local->set_service_maintenance("web", true, "repairs", {}));
   fleet.world.run_for(5s);
@@ -178,7 +186,7 @@ TEST_CASE_METHOD(TwoClients, "an agent's new address keeps an operator's mainten
 
 TEST_CASE_METHOD(TwoClients, "a move does not inherit the maintenance mode of a different instance",
                  "[failover]") {
-  const std::string difference = GENERATE("address", "port", "check");
+  const std::string difference = GENERATE("address", "port");
   CAPTURE(difference);
   for (const std::size_t agent : {first, second})
     fleet.world.add_env("agents").set_address(fleet.machine(agent).address());
@@ -187,7 +195,6 @@ TEST_CASE_METHOD(TwoClients, "a move does not inherit the maintenance mode of a 
   earlier.service.name = "web";
   earlier.service.address = difference == "address" ? "192.0.2.9" : "192.0.2.1";
   earlier.service.port = difference == "port" ? 9 : 1;
-  if (difference == "check") earlier.checks.emplace_back().ttl = 30s;
   auto& local = *fleet.agent(second).parts().local;
   value_of(fleet, local.register_service(earlier, {}));
   value_of(fleet, local.set_service_maintenance("web", true, "draining", {}));
@@ -209,8 +216,24 @@ TEST_CASE_METHOD(TwoClients, "a replaced process follows a successor without a l
   CHECK_THAT(web_instances(fleet), Catch::EndsWith("c2:2 "));
 }
 
+TEST_CASE_METHOD(TwoClients, "a replaced process undoes its own registration of unknown outcome",
+                 "[failover]") {
+  host.emplace(machine, AgentOptions{.mode = Mode::kRemote,
+                                     .remote_urls = {"http://" + fleet.machine(first).address() + ":8500"}});
+  auto web = add(1, 0s);
+  const FleetHost next(fleet.world.add_env("next"), at_two_clients());
+  const auto successor = value_of(fleet, next.registry().add(web_service(2, 30s)));
+  value_of(fleet, web.set_maintenance(false));
+  fleet.world.pause(fleet.machine(first), 3s);
+  REQUIRE(code_of(fleet, host->registry().add(web_service(3, 0s), {.timeout = 1s})) == "unknown_outcome");
+  fleet.world.run_for(1min);
+  value_of(fleet, web.deregister());
+  fleet.world.run_for(1min);
+  CHECK(web_instances(fleet) == "c1:2 ");
+}
+
 TEST_CASE("a move from an agentless server to an agent leaves no copy", "[failover]") {
-  const std::string next = GENERATE("stay", "deregister", "deregister at once", "successor");
+  const std::string next = GENERATE("stay", "deregister", "deregister at once", "successor", "replaced");
   CAPTURE(next);
   node::Fleet fleet(1, 3, [](agent::Config& config) { config.agentless.enabled = config.server; });
   fleet.add("c1");
@@ -226,9 +249,16 @@ TEST_CASE("a move from an agentless server to an agent leaves no copy", "[failov
   fleet.world.reset_streams(machine, fleet.machine(0));
   if (next != "deregister at once") fleet.world.run_for(40s);
   if (next.starts_with("deregister")) value_of(fleet, web.deregister());
+  if (next == "replaced") {
+    const FleetHost later(fleet.world.add_env("later"),
+                          {.mode = Mode::kRemote, .remote_urls = {"http://s3:8500"}});
+    value_of(fleet, later.registry().add(web_service(2, 0s))).release();
+  }
   fleet.world.unblock(machine, fleet.machine(0));
   fleet.world.run_for(30s);
-  CHECK(web_instances(fleet, 2) == (next == "stay" ? "c1:1 " : next == "successor" ? "c1:2 " : ""));
+  std::map<std::string, std::string> expected{
+      {"stay", "c1:1 "}, {"successor", "c1:2 "}, {"replaced", "_agentless:2 c1:1 "}};
+  CHECK(web_instances(fleet, 2) == expected[next]);
 }
 
 TEST_CASE_METHOD(AgentlessServers, "a deregistered service spares a later one at a previous server",

@@ -120,12 +120,16 @@ TEST_CASE("a replaced process gets its ID back if the successor exits or crashes
 TEST_CASE("a replaced process's released service does not return after its successor", "[remote_agent]") {
   RemoteWorld world;
   const auto next = world.start({.mode = Mode::kRemote, .remote_urls = {"http://server:8500"}}, "next");
-  Registration old = world.take(world.client->registry().add({.name = "web", .port = 1}));
+  const Duration lease = GENERATE(0s, 30s);
+  Registration old = world.take(world.client->registry().add({.name = "web", .port = 1, .lease = lease}));
   Registration successor = world.take(next->registry().add({.name = "web", .port = 2}));
   old.release();
   world.simulation.run_for(30s);
   world.take(successor.deregister());
+  world.simulation.cut("server", "client");
   world.simulation.run_for(1min);
+  world.simulation.mend("server", "client");
+  world.simulation.run_for(5min);
   CHECK(world.take(world.server->registry().find("web")).value->empty());
 }
 
@@ -143,7 +147,7 @@ TEST_CASE("a replaced process without a lease leaves a released successor alone"
   CHECK(found->front()->port == 2);
 }
 
-TEST_CASE("a replaced process without a lease does not report its successor's checks", "[remote_agent]") {
+TEST_CASE("a replaced process without a lease reports only after its successor has gone", "[remote_agent]") {
   RemoteWorld world;
   const auto next = world.start({.mode = Mode::kRemote, .remote_urls = {"http://server:8500"}}, "next");
   ServiceSpec web{.name = "web", .checks = {{.probe = TtlCheck{10min}}}, .lease = 0s};
@@ -156,6 +160,10 @@ TEST_CASE("a replaced process without a lease does not report its successor's ch
     world.simulation.run_for(1s);
     REQUIRE(world.take(world.server->registry().find("web")).value->empty());
   }
+  world.take(successor.deregister());
+  REQUIRE(old.report(Health::kPassing).ok());
+  world.simulation.run_for(1s);
+  CHECK(world.take(world.server->registry().find("web")).value->size() == 1);
 }
 
 TEST_CASE("a removal does not overtake the next registration of its ID", "[remote_agent]") {
