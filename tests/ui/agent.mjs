@@ -10,13 +10,25 @@ import { setTimeout as pause } from "node:timers/promises";
 export const DAEMON = new URL(`../../build/${process.env.DISCOVERY_PRESET ?? "quick"}/discoveryd`, import.meta.url).pathname;
 const PATIENCE_MS = 20_000;
 
+const FIRST_PORT = 10_000;
+const PORTS = 20_000; // below Linux's ephemeral range, from which any connection could take one
+let portIndex = Math.floor(Math.random() * PORTS);
+
+/** A port that is not in use, and that no earlier call has returned. */
 async function freePort() {
-  const server = net.createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address();
-  server.close();
-  await once(server, "close");
-  return port;
+  for (let attempt = 0; attempt < PORTS; attempt++) {
+    const port = FIRST_PORT + (portIndex++ % PORTS);
+    const server = net.createServer().listen(port, "127.0.0.1");
+    try {
+      await once(server, "listening");
+    } catch (error) {
+      if (error.code === "EADDRINUSE") continue;
+      throw error;
+    }
+    await once(server.close(), "close");
+    return port;
+  }
+  throw new Error("no free port");
 }
 
 export class Agent {
