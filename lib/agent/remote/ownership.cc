@@ -61,7 +61,9 @@ Request owner_request(const std::string& service) {
 Result<ObservedService> read_owner(const Ending& ending, const std::string& service, const Claim& claim) {
   if (!ending.response.ok()) return ending.response.status();
   const http1::ClientResponse& response = *ending.response;
-  if (response.status == 404) return ObservedService();
+  ObservedService seen;
+  if (!response.header(model::kAgentlessHeader).empty()) seen.node = model::kAgentlessNode;
+  if (response.status == 404) return seen;
   // The status also reports the health.
   const bool has_health = response.status == 200 || response.status == 429 || response.status == 503;
   const auto health = read_health(response.body);
@@ -70,15 +72,10 @@ Result<ObservedService> read_owner(const Ending& ending, const std::string& serv
     return failure.ok() ? makes_no_sense("expected a service with its checks") : failure;
   }
   const std::string lease = lease_of(service);
-  ObservedService seen{claim.notes.empty() ? Owner::kSelf : Owner::kSuccessor};
+  seen.owner = claim.notes.empty() ? Owner::kSelf : Owner::kSuccessor;
   seen.endpoint = endpoint_of(*health->front().service);
-  const auto& checks = health->front().checks;
-  if (!response.header(model::kAgentlessHeader).empty()) {
-    seen.node = model::kAgentlessNode;
-  } else if (!checks.empty()) {
-    seen.node = checks.front()->node.str();
-  }
-  for (const model::CheckPtr& check : checks) {
+  for (const model::CheckPtr& check : health->front().checks) {
+    if (seen.node.empty()) seen.node = check->node.str();
     seen.checks[check->check_id.str()] = check->status.str();
     if (check->check_id.view() != lease) continue;
     seen.owner = owner_by_lease(*check, claim);

@@ -22,6 +22,8 @@ struct Claim {
   std::string notes{};    ///< of the lease check; empty: the service has no lease
   /// All that a registration without a lease shows of its process.
   model::ServiceAddress endpoint{};
+
+  friend bool operator==(const Claim&, const Claim&) = default;
 };
 
 enum class Owner : std::uint8_t {
@@ -35,7 +37,7 @@ enum class Owner : std::uint8_t {
 struct ObservedService {
   Owner owner = Owner::kNobody;
   std::map<std::string, std::string> checks{};  ///< their statuses, by ID
-  std::string node{};                           ///< in the catalog; empty if no check shows it
+  std::string node{};                           ///< in the catalog; empty if the response does not show it
   std::string lease_status{};                   ///< empty: it has no lease
   bool is_latest = false;                       ///< its lease shows that it is the claim's own registration
   model::ServiceAddress endpoint{};

@@ -39,6 +39,7 @@ void ServiceCopies::note_sent(const AgentAddress& agent, const std::string& id, 
                               const Claim& claim) {
   if (!link_.connections().has_alternatives()) return;
   record(agent, id, {.token = token}, claim.endpoint).may_lack_lease |= claim.notes.empty();
+  for_each_copy(id, [](Copy& copy) { copy.is_gone_if_agentless = false; });
 }
 
 void ServiceCopies::note_read(const AgentAddress& agent, const std::string& id, const std::string& token,
@@ -49,13 +50,20 @@ void ServiceCopies::note_read(const AgentAddress& agent, const std::string& id, 
   copy.may_lack_lease = seen.lease_status.empty() || claim.notes.empty();
 }
 
-void ServiceCopies::note_absent(const AgentAddress& agent, const std::string& id) {
-  if (const auto holder = holders_.find(agent); holder != holders_.end()) holder->second.copies.erase(id);
+void ServiceCopies::note_absent(const AgentAddress& agent, const std::string& id, const std::string& node) {
+  const Copy* const known = find(agent, id);
+  if (node == model::kAgentlessNode || (known != nullptr && known->node == model::kAgentlessNode))
+    for_each_copy(id, [](Copy& copy) { copy.is_gone_if_agentless = true; });
+  if (known != nullptr) holders_.at(agent).copies.erase(id);
 }
 
 void ServiceCopies::set_token(const std::string& id, const std::string& token) {
+  for_each_copy(id, [&](Copy& copy) { copy.token = token; });
+}
+
+void ServiceCopies::for_each_copy(const std::string& id, const std::function<void(Copy&)>& change) {
   for (auto& [agent, holder] : holders_) {
-    if (const auto copy = holder.copies.find(id); copy != holder.copies.end()) copy->second.token = token;
+    if (const auto copy = holder.copies.find(id); copy != holder.copies.end()) change(copy->second);
   }
 }
 
@@ -191,13 +199,14 @@ void ServiceCopies::on_read(const AgentAddress& agent, const std::string& id, co
   if (copy == copies.end()) return remove_next(agent, id);
   const Result<ObservedService> seen = read_owner(ending, id, {.process = process_});
   if (!seen.ok()) return on_failed(agent, id, seen.status());
-  const bool is_own =
-      seen->owner == Owner::kSelf &&
-      (!seen->lease_status.empty() || (copy->second.may_lack_lease && has_used(id, seen->endpoint)));
+  const bool is_gone = seen->node == model::kAgentlessNode && copy->second.is_gone_if_agentless;
+  const bool is_own = seen->owner == Owner::kSelf &&
+                      (!seen->lease_status.empty() ||
+                       (copy->second.may_lack_lease && !is_gone && has_used(id, seen->endpoint)));
   if (is_own) copy->second.node = seen->node;
   if (!is_leftover(agent, id)) return remove_next(agent, id);
   if (!is_own) {
-    copies.erase(copy);
+    note_absent(agent, id, seen->node);
   } else if (intent_(id) == Intent::kAtAgentInUse && !was_read(in_use(), id)) {
     verify_(id);  // the next pass knows whether the registration is shared
   } else {

@@ -52,7 +52,9 @@ class ServiceCopies {
   /// A read has shown this process's registration, which should be as in `claim`.
   void note_read(const AgentAddress& agent, const std::string& id, const std::string& token,
                  const Claim& claim, const ObservedService& seen);
-  void note_absent(const AgentAddress& agent, const std::string& id);
+  /// The agent has no registration of this process's. `node` is as in ObservedService, if a read has shown
+  /// it.
+  void note_absent(const AgentAddress& agent, const std::string& id, const std::string& node = {});
   /// An agent has accepted this token for the service, so it replaces those of all copies.
   void set_token(const std::string& id, const std::string& token);
 
@@ -73,6 +75,7 @@ class ServiceCopies {
     bool may_lack_lease = false;
     std::optional<std::string> node{};  ///< unset until a read has shown the copy
     bool was_found = false;
+    bool is_gone_if_agentless = false;  ///< an agentless server has lacked it since the latest registration
     std::vector<model::ServiceAddress> endpoints{};  ///< of the definitions that it may have
   };
   struct Holder {
@@ -98,6 +101,7 @@ class ServiceCopies {
                const model::ServiceAddress& endpoint);
   /// At any agent, because several may show one registration.
   bool has_used(const std::string& id, const model::ServiceAddress& endpoint) const;
+  void for_each_copy(const std::string& id, const std::function<void(Copy&)>& change);
   const Copy* find(const AgentAddress& agent, const std::string& id) const;
   bool is_leftover(const AgentAddress& agent, const std::string& id) const;
   void sweep_later();

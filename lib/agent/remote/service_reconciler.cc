@@ -78,11 +78,14 @@ void ServiceReconciler::note_registration(const Status& status, const std::strin
                                           const Claim& claim) {
   if (sent_to_.empty()) return;
   const bool is_refused = !status.ok() && status.code() != Code::kUnknownOutcome;
-  unconfirmed_.insert(sent_to_.begin(), sent_to_.end() - (is_refused ? 1 : 0));
+  for (std::size_t i = 0; i < sent_to_.size() - (is_refused ? 1 : 0); ++i) {
+    const std::pair attempt(sent_to_[i], claim);
+    if (std::ranges::count(unconfirmed_, attempt) == 0) unconfirmed_.push_back(attempt);
+  }
   // Without a lease, a copy cannot be told from another process's, which a failed call must leave alone.
   if (!status.ok() && claim.notes.empty() && !desired_) return;
-  for (const AgentAddress& agent : std::exchange(unconfirmed_, {}))
-    copies_.note_sent(agent, id_, token, claim);
+  for (const auto& [agent, sent] : std::exchange(unconfirmed_, {}))
+    copies_.note_sent(agent, id_, token, sent);
   if (!status.ok()) return;
   copies_.set_token(id_, token);
   home_ = sent_to_.back();
@@ -90,8 +93,8 @@ void ServiceReconciler::note_registration(const Status& status, const std::strin
 
 ServiceCopies::Intent ServiceReconciler::intent() const {
   using enum ServiceCopies::Intent;
-  if (is_adding_) return kMoving;
-  if (is_handed_over()) return kGone;
+  // A released service gets no more changes, so its previous copy stays valid.
+  if (is_adding_ || (desired_ && is_released_ && is_displaced())) return kMoving;
   if (!desired_ || owner_ == Owner::kSuccessor) return kWithdrawing;
   return home_ == link_.connections().current() ? kAtAgentInUse : kMoving;
 }
@@ -173,11 +176,6 @@ void ServiceReconciler::remove_check(const std::string& check, Done done) {
 void ServiceReconciler::await(Done done) {
   complete(std::exchange(waiter_, std::move(done)), {});
   advance();
-}
-
-void ServiceReconciler::release() {
-  is_released_ = true;
-  if (claim_.notes.empty()) verify();  // otherwise the removal of the lease does
 }
 
 void ServiceReconciler::verify() {
@@ -276,18 +274,17 @@ Owner ServiceReconciler::owner_at(const AgentAddress& agent, const ObservedServi
 }
 
 void ServiceReconciler::on_read(ObservedService seen) {
-  if (is_handed_over()) return;
   const AgentAddress& agent = sent_to_.back();
   seen.owner = owner_at(agent, seen);
   const bool changed = std::exchange(owner_, seen.owner) != seen.owner;
   successor_at_ = owner_ == Owner::kSuccessor ? std::optional(agent) : std::nullopt;
+  owner_ == Owner::kSelf ? copies_.note_read(agent, id_, token_, claim_, seen)
+                         : copies_.note_absent(agent, id_, seen.node);
   if (!desired_) return;
   if (changed && owner_ == Owner::kSuccessor) log_successor(seen);
   if (changed && owner_ == Owner::kNobody) log(Level::kInfo, "the agent has lost it; registering it again");
-  owner_ == Owner::kSelf ? copies_.note_read(agent, id_, token_, claim_, seen)
-                         : copies_.note_absent(agent, id_);
-  // The move has cost the service its registration, and no renewal would notice that the ID is free again.
-  if (owner_ == Owner::kSuccessor && agent != home_ && claim_.notes.empty() && !recheck_at_)
+  // No renewal would notice that the ID is free again.
+  if (is_displaced() && !is_released_ && claim_.notes.empty() && !recheck_at_)
     recheck_at_ = now() + kStepTimeout;
   if (owner_ == Owner::kSelf && agent != home_) {
     if (!is_same_registration(agent, seen)) {
@@ -312,7 +309,7 @@ bool ServiceReconciler::is_same_registration(const AgentAddress& agent, const Ob
 }
 
 void ServiceReconciler::log_successor(const ObservedService& seen) const {
-  if (sent_to_.back() != home_ && seen.lease_status.empty())
+  if (is_displaced() && seen.lease_status.empty())
     return log(Level::kWarn, "not registered at " + sent_to_.back().address +
                                  ", which has another registration of this ID without a lease; "
                                  "deregister that one if its process has ended");

@@ -4,9 +4,9 @@
 #include <list>
 #include <memory>
 #include <optional>
-#include <set>
 #include <stop_token>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "lib/agent/remote/desired_service.h"
@@ -55,8 +55,8 @@ class ServiceReconciler final : private Link::Observer {
   void remove_check(const std::string& check, Done done);
   /// @}
 
-  /// The registration outlives the process from now on, so it is not restored after a successor.
-  void release();
+  /// The registration outlives the process from now on.
+  void release() { is_released_ = true; }
   ServiceCopies::Intent intent() const;
   bool is_removing() const noexcept { return removing_since_.has_value(); }
   /// Compares with the agent's state now.
@@ -84,7 +84,8 @@ class ServiceReconciler final : private Link::Observer {
   void note_registration(const Status& status, const std::string& token, const Claim& claim);
   /// A change that a move has taken to an old copy must be repeated.
   bool is_applied(const Status& status) const { return status.ok() && sent_to_.back() == home_; }
-  bool is_handed_over() const { return desired_ && is_released_ && successor_at_ == home_; }
+  /// Whether a move has led to an agent where another process has the ID.
+  bool is_displaced() const { return successor_at_ && *successor_at_ != home_; }
   void change_maintenance(const std::optional<std::string>& reason, const Call& call);
   void deregister(const Call& call, Next next);
   void reconcile();
@@ -111,9 +112,10 @@ class ServiceReconciler final : private Link::Observer {
   std::string token_;  ///< empty: the default token
   std::optional<DesiredService> desired_;
   std::optional<Duration> removing_since_;
-  Owner owner_ = Owner::kNobody;        ///< by the latest read
-  std::vector<AgentAddress> sent_to_;   ///< by the latest request; a response comes from the last one
-  std::set<AgentAddress> unconfirmed_;  ///< may have a registration that `copies_` does not know
+  Owner owner_ = Owner::kNobody;       ///< by the latest read
+  std::vector<AgentAddress> sent_to_;  ///< by the latest request; a response comes from the last one
+  /// Registrations that an agent may have, and that `copies_` does not know.
+  std::vector<std::pair<AgentAddress, Claim>> unconfirmed_;
   AgentAddress home_;  ///< the agent that has received the changes since the latest registration
   std::optional<AgentAddress> successor_at_;  ///< set if the latest read has shown one
   Duration step_began_{};

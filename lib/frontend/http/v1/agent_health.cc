@@ -68,8 +68,7 @@ void send(Reply reply, int status, std::string_view reason, std::string_view typ
   std::move(reply).send(std::move(response));
 }
 
-void send_by_id(Reply reply, const Healths& found, const std::string& id, bool text,
-                std::string_view datacenter) {
+void send_by_id(Reply reply, const Healths& found, const std::string& id, bool text, const Options& options) {
   std::string json;
   if (found.empty()) {
     const std::string reason = "ServiceId " + id + " not found";
@@ -80,13 +79,13 @@ void send_by_id(Reply reply, const Healths& found, const std::string& id, bool t
     writer.field("Service", std::optional<bool>());
     writer.field("Checks", std::optional<bool>());
     writer.end_object();
-    return send(std::move(reply), 404, reason, kJsonType, std::move(json));
+    return send(std::move(reply), 404, reason, kJsonType, std::move(json), options.agentless);
   }
   const model::ServiceHealth& health = found.front();
   const int status = status_of(health.status);
   if (text) return send(std::move(reply), status, health.status, "text/plain", health.status);
   codec::JsonWriter writer(json, reply.style());
-  write_health(writer, health, datacenter);
+  write_health(writer, health, options.datacenter);
   send(std::move(reply), status, health.status, kJsonType, std::move(json), health.agentless);
 }
 
@@ -141,7 +140,7 @@ void agent_health_by_id(Request& request, Reply reply) {
       .then([reply = std::move(reply), id, text = wants_text(request),
              &options = request.context.options](Result<Healths> found) mutable {
         if (!found.ok()) return std::move(reply).fail(found.status());
-        send_by_id(std::move(reply), *found, id, text, options.datacenter);
+        send_by_id(std::move(reply), *found, id, text, options);
       });
 }
 

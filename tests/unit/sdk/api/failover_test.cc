@@ -163,6 +163,34 @@ TEST_CASE_METHOD(TwoClients,
   CHECK(web_instances(fleet) == "c2:1 ");
 }
 
+TEST_CASE_METHOD(TwoClients, "a released service stays while another process has its ID at the new agent",
+                 "[failover]") {
+  const FleetHost other(fleet.world.add_env("other"),
+                        {.mode = Mode::kRemote, .remote_urls = {"http://c2:8500"}});
+  const auto neighbour = value_of(fleet, other.registry().add(web_service(2, 30s)));
+  add(1, GENERATE(Duration(0s), Duration(30s))).release();
+  fleet.world.run_for(5s);
+  cut_off(first, 40s);
+  reconnect(first, 1min);
+  CHECK(web_instances(fleet) == "c1:1 c2:2 ");
+}
+
+TEST_CASE_METHOD(TwoClients, "the copy of a failed registration is removed after a retry with another port",
+                 "[failover]") {
+  fleet.world.pause(fleet.machine(first), 2s);
+  REQUIRE(code_of(fleet, host->registry().add(web_service(3, 0s), {.timeout = 1s})) == "unknown_outcome");
+  cut_off(first, 0s);
+  fleet.world.reset_streams(machine, fleet.machine(first));
+  model::ServiceSpec applied;  // as if the request had arrived
+  applied.service.name = "web";
+  applied.service.address = "192.0.2.1";
+  applied.service.port = 3;
+  value_of(fleet, fleet.agent(first).parts().local->register_service(applied, {}));
+  const auto web = add(1, 0s);
+  reconnect(first, 30s);
+  CHECK(web_instances(fleet) == "c2:1 ");
+}
+
 TEST_CASE_METHOD(TwoClients, "an agent's new address keeps an operator's maintenance mode", "[failover]") {
   cut_off(second, 0s);
   const auto web = add(1, 0s);
@@ -273,10 +301,10 @@ TEST_CASE_METHOD(AgentlessServers, "a deregistered service spares a later one at
     value_of(fleet, value_of(fleet, later.registry().add(web_service(2, 0s))).deregister());
   fleet.world.run_for(1s);
   value_of(fleet, web.deregister());
-  const auto successor = value_of(fleet, later.registry().add(web_service(2, 0s)));
+  const auto successor = value_of(fleet, later.registry().add(web_service(1, 0s)));
   fleet.world.run_for(20s);
   fleet.world.unblock(machine, fleet.machine(0));
-  CHECK(keeps_listing("_agentless:2 ", 15s));
+  CHECK(keeps_listing("_agentless:1 ", 15s));
 }
 
 TEST_CASE("a copy is removed with the service's latest token", "[failover]") {

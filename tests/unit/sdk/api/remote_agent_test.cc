@@ -117,22 +117,6 @@ TEST_CASE("a replaced process gets its ID back if the successor exits or crashes
   CHECK(port() == 1);
 }
 
-TEST_CASE("a replaced process's released service does not return after its successor", "[remote_agent]") {
-  RemoteWorld world;
-  const auto next = world.start({.mode = Mode::kRemote, .remote_urls = {"http://server:8500"}}, "next");
-  const Duration lease = GENERATE(0s, 30s);
-  Registration old = world.take(world.client->registry().add({.name = "web", .port = 1, .lease = lease}));
-  Registration successor = world.take(next->registry().add({.name = "web", .port = 2}));
-  old.release();
-  world.simulation.run_for(30s);
-  world.take(successor.deregister());
-  world.simulation.cut("server", "client");
-  world.simulation.run_for(1min);
-  world.simulation.mend("server", "client");
-  world.simulation.run_for(5min);
-  CHECK(world.take(world.server->registry().find("web")).value->empty());
-}
-
 TEST_CASE("a replaced process without a lease leaves a released successor alone", "[remote_agent]") {
   RemoteWorld world;
   const auto next = world.start({.mode = Mode::kRemote, .remote_urls = {"http://server:8500"}}, "next");
