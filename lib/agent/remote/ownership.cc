@@ -19,7 +19,10 @@ constexpr std::size_t kSignatureDigits = 20;
 std::string signature_end(const std::string& process) { return " by process " + process; }
 
 model::ServiceAddress endpoint_of(const model::ServiceInstance& service) {
-  return {service.address.str(), service.port};
+  std::string address = service.address.str();
+  // JSON replaces bytes that are not UTF-8, so only ASCII is sure to be read back as it was sent.
+  std::erase_if(address, [](unsigned char byte) { return byte >= 0x80; });
+  return {std::move(address), service.port};
 }
 
 Owner owner_by_lease(const model::HealthCheck& lease, const Claim& claim) {

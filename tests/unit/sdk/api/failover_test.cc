@@ -111,6 +111,13 @@ TEST_CASE_METHOD(TwoClients, "a released service leaves no copy", "[failover]") 
   CHECK(web_instances(fleet) == "c2:1 ");
 }
 
+TEST_CASE_METHOD(TwoClients, "a copy is recognized although its address is not UTF-8", "[failover]") {
+  const auto web = value_of(fleet, host->registry().add({.name = "web", .address = "caf\xe9", .lease = 0s}));
+  cut_off(first, 40s);
+  reconnect(first, 15s);
+  CHECK(web_instances(fleet) == "c2:0 ");
+}
+
 TEST_CASE_METHOD(TwoClients, "a move replaces what an earlier run has left at the new agent", "[failover]") {
   model::ServiceSpec earlier;
   earlier.service.name = "web";
