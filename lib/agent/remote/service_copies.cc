@@ -176,9 +176,9 @@ void ServiceCopies::on_addresses(const AgentAddress& agent,
   const bool has_one = std::ranges::count(*addresses, addresses->front()) == std::ssize(*addresses);
   if (!is_news || !has_one || agent.url == in_use().url) return;
   for (const auto& [id, copy] : holder.copies) {
+    const Copy unread{.token = copy.token, .is_gone_if_agentless = copy.is_gone_if_agentless};
     for (const model::ServiceAddress& endpoint : copy.endpoints)
-      record({agent.url, addresses->front()}, id, {.token = copy.token}, endpoint).may_lack_lease |=
-          copy.may_lack_lease;
+      record({agent.url, addresses->front()}, id, unread, endpoint).may_lack_lease |= copy.may_lack_lease;
   }
 }
 

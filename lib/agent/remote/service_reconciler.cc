@@ -60,7 +60,7 @@ void ServiceReconciler::on_added(model::ServiceSpec spec, const std::string& tok
   is_adding_ = false;
   note_registration(status, token, claim_of(spec, claim_.process));
   if (!status.ok() && status.code() != Code::kUnknownOutcome) return;
-  successor_at_.reset();
+  successor_.reset();
   undo_again_ |= !status.ok();
   if (!status.ok() && desired_) return desired_->undo(spec);
   claim_ = claim_of(spec, claim_.process);
@@ -71,7 +71,7 @@ void ServiceReconciler::on_added(model::ServiceSpec spec, const std::string& tok
   if (!status.ok()) return;
   desired_.emplace(std::move(spec), now());
   owner_ = Owner::kSelf;
-  is_released_ = false;
+  keeps_copy_ = false;
 }
 
 void ServiceReconciler::note_registration(const Status& status, const std::string& token,
@@ -93,8 +93,7 @@ void ServiceReconciler::note_registration(const Status& status, const std::strin
 
 ServiceCopies::Intent ServiceReconciler::intent() const {
   using enum ServiceCopies::Intent;
-  // A released service gets no more changes, so its previous copy stays valid.
-  if (is_adding_ || (desired_ && is_released_ && is_displaced())) return kMoving;
+  if (is_adding_ || (desired_ && keeps_copy_ && is_displaced())) return kMoving;
   if (!desired_ || owner_ == Owner::kSuccessor) return kWithdrawing;
   return home_ == link_.connections().current() ? kAtAgentInUse : kMoving;
 }
@@ -266,7 +265,9 @@ void ServiceReconciler::read(const Call& call, Next next) {
 /// After a move, what looks like a successor may be an older copy of this process's, or a dead process's.
 Owner ServiceReconciler::owner_at(const AgentAddress& agent, const ObservedService& seen) const {
   const bool lacks_lease = seen.owner != Owner::kNobody && seen.lease_status.empty();
-  if (lacks_lease && successor_at_ == agent) return Owner::kSuccessor;  // which has released its service
+  // The successor may have released its service.
+  if (lacks_lease && successor_ && successor_->agent == agent && successor_->endpoint == seen.endpoint)
+    return Owner::kSuccessor;
   if (seen.owner != Owner::kSuccessor || agent == home_) return seen.owner;
   if (lacks_lease && seen.node != model::kAgentlessNode && copies_.may_lack_lease(agent, id_))
     return Owner::kSelf;
@@ -277,14 +278,14 @@ void ServiceReconciler::on_read(ObservedService seen) {
   const AgentAddress& agent = sent_to_.back();
   seen.owner = owner_at(agent, seen);
   const bool changed = std::exchange(owner_, seen.owner) != seen.owner;
-  successor_at_ = owner_ == Owner::kSuccessor ? std::optional(agent) : std::nullopt;
+  successor_ = owner_ == Owner::kSuccessor ? std::optional(Successor{agent, seen.endpoint}) : std::nullopt;
   owner_ == Owner::kSelf ? copies_.note_read(agent, id_, token_, claim_, seen)
                          : copies_.note_absent(agent, id_, seen.node);
   if (!desired_) return;
   if (changed && owner_ == Owner::kSuccessor) log_successor(seen);
   if (changed && owner_ == Owner::kNobody) log(Level::kInfo, "the agent has lost it; registering it again");
   // No renewal would notice that the ID is free again.
-  if (is_displaced() && !is_released_ && claim_.notes.empty() && !recheck_at_)
+  if (is_displaced() && !keeps_copy_ && claim_.notes.empty() && !recheck_at_)
     recheck_at_ = now() + kStepTimeout;
   if (owner_ == Owner::kSelf && agent != home_) {
     if (!is_same_registration(agent, seen)) {

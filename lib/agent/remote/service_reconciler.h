@@ -55,8 +55,9 @@ class ServiceReconciler final : private Link::Observer {
   void remove_check(const std::string& check, Done done);
   /// @}
 
-  /// The registration outlives the process from now on.
-  void release() { is_released_ = true; }
+  /// The registration outlives the process and gets no more changes. If it is current now, it can therefore
+  /// stay at its agent when a later move finds the ID taken.
+  void release() { keeps_copy_ = !is_displaced(); }
   ServiceCopies::Intent intent() const;
   bool is_removing() const noexcept { return removing_since_.has_value(); }
   /// Compares with the agent's state now.
@@ -73,6 +74,10 @@ class ServiceReconciler final : private Link::Observer {
     Duration deadline;
     Done done;
   };
+  struct Successor {
+    AgentAddress agent;
+    model::ServiceAddress endpoint;
+  };
   using Next = UniqueFunction<void(const Status&)>;
 
   void on_up() override;
@@ -85,7 +90,7 @@ class ServiceReconciler final : private Link::Observer {
   /// A change that a move has taken to an old copy must be repeated.
   bool is_applied(const Status& status) const { return status.ok() && sent_to_.back() == home_; }
   /// Whether a move has led to an agent where another process has the ID.
-  bool is_displaced() const { return successor_at_ && *successor_at_ != home_; }
+  bool is_displaced() const { return successor_ && successor_->agent != home_; }
   void change_maintenance(const std::optional<std::string>& reason, const Call& call);
   void deregister(const Call& call, Next next);
   void reconcile();
@@ -117,9 +122,9 @@ class ServiceReconciler final : private Link::Observer {
   /// Registrations that an agent may have, and that `copies_` does not know.
   std::vector<std::pair<AgentAddress, Claim>> unconfirmed_;
   AgentAddress home_;  ///< the agent that has received the changes since the latest registration
-  std::optional<AgentAddress> successor_at_;  ///< set if the latest read has shown one
+  std::optional<Successor> successor_;  ///< by the latest read
   Duration step_began_{};
-  bool is_released_ = false;
+  bool keeps_copy_ = false;  ///< see release()
   bool undo_again_ = false;  ///< at `recheck_at_`
   bool needs_read_ = false;
   bool busy_ = false;

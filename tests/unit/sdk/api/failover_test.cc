@@ -182,6 +182,36 @@ TEST_CASE_METHOD(TwoClients, "a released service stays while another process has
   CHECK(web_instances(fleet) == "c1:1 c2:2 ");
 }
 
+TEST_CASE_METHOD(TwoClients, "a copy that has missed a change is removed although the service is released",
+                 "[failover]") {
+  const FleetHost other(fleet.world.add_env("other"),
+                        {.mode = Mode::kRemote, .remote_urls = {"http://c2:8500"}});
+  const auto neighbour = value_of(fleet, other.registry().add(web_service(2, 30s)));
+  auto web = add(1, 0s);
+  cut_off(first, 40s);
+  value_of(fleet, web.set_maintenance(true));
+  web.release();
+  reconnect(first, 1min);
+  CHECK(web_instances(fleet) == "c2:2 ");
+}
+
+TEST_CASE_METHOD(TwoClients, "a replaced process recognizes its own registration after a restore",
+                 "[failover]") {
+  auto web = add(1, 0s);
+  const FleetHost next(fleet.world.add_env("next"), at_two_clients());
+  const auto successor = value_of(fleet, next.registry().add(web_service(2, 30s)));
+  value_of(fleet, web.set_maintenance(false));
+  model::ServiceSpec restored;
+  restored.service.name = "web";
+  restored.service.address = "192.0.2.1";
+  restored.service.port = 1;
+  restored.replace_existing_checks = true;
+  value_of(fleet, fleet.agent(first).parts().local->register_service(restored, {}));
+  value_of(fleet, web.deregister());
+  fleet.world.run_for(1min);
+  CHECK(web_instances(fleet) == "c1:2 ");
+}
+
 TEST_CASE_METHOD(TwoClients, "the copy of a failed registration is removed after a retry with another port",
                  "[failover]") {
   fleet.world.pause(fleet.machine(first), 2s);
@@ -312,6 +342,21 @@ TEST_CASE_METHOD(AgentlessServers, "a deregistered service spares a later one at
   fleet.world.run_for(20s);
   fleet.world.unblock(machine, fleet.machine(0));
   CHECK(keeps_listing("_agentless:1 ", 15s));
+}
+
+TEST_CASE_METHOD(AgentlessServers, "a deregistered service spares a later one at a server's new address",
+                 "[failover]") {
+  auto web = value_of(fleet, host->registry().add(web_service(1, 0s)));
+  fleet.crash(0);
+  fleet.world.run_for(40s);
+  value_of(fleet, web.deregister());
+  const FleetHost later(fleet.world.add_env("later"),
+                        {.mode = Mode::kRemote, .remote_urls = {"http://s3:8500"}});
+  const auto successor = value_of(fleet, later.registry().add(web_service(1, 0s)));
+  fleet.world.run_for(5s);
+  fleet.move(0, "10.9.9.9");
+  fleet.restart(0);
+  CHECK(keeps_listing("_agentless:1 ", 90s));
 }
 
 TEST_CASE("a copy is removed with the service's latest token", "[failover]") {
