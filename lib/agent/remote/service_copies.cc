@@ -28,9 +28,9 @@ ServiceCopies::Holder& ServiceCopies::track(const AgentAddress& agent) {
   return entry->second;
 }
 
-ServiceCopies::Copy& ServiceCopies::record(const AgentAddress& agent, const std::string& id, Copy initial,
-                                           const model::ServiceAddress& endpoint) {
-  Copy& copy = track(agent).copies.try_emplace(id, std::move(initial)).first->second;
+ServiceCopies::Copy& ServiceCopies::record(const AgentAddress& agent, const std::string& id,
+                                           const Copy& initial, const model::ServiceAddress& endpoint) {
+  Copy& copy = track(agent).copies.try_emplace(id, initial).first->second;
   if (std::ranges::count(copy.endpoints, endpoint) == 0) copy.endpoints.push_back(endpoint);
   return copy;
 }

@@ -97,7 +97,7 @@ class ServiceCopies {
   const AgentAddress& in_use() const { return link_.connections().current(); }
   Duration now() const { return link_.env().clock().monotonic(); }
   Holder& track(const AgentAddress& agent);
-  Copy& record(const AgentAddress& agent, const std::string& id, Copy initial,
+  Copy& record(const AgentAddress& agent, const std::string& id, const Copy& initial,
                const model::ServiceAddress& endpoint);
   /// At any agent, because several may show one registration.
   bool has_used(const std::string& id, const model::ServiceAddress& endpoint) const;
