@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <cmath>
 #include <cstdint>
 #include <cstdlib>
+#include <limits>
 #include <optional>
 #include <variant>
 #include <vector>
@@ -459,8 +461,11 @@ class Evaluator {
       return true;
     }
     if (from == kFloatType && type == kIntType) {
-      constexpr double kLimit = 9.2e18;
-      value = static_cast<std::int64_t>(std::clamp(std::get<double>(value), -kLimit, kLimit));
+      // As in Go on amd64, NaN and numbers out of range become the lowest integer.
+      constexpr double kLimit = 0x1p63;
+      const double real = std::get<double>(value);
+      value = std::abs(real) < kLimit ? static_cast<std::int64_t>(real)
+                                      : std::numeric_limits<std::int64_t>::min();
       return true;
     }
     return false;

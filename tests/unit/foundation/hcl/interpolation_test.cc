@@ -44,6 +44,8 @@ TEST_CASE("what is wrong with an expression is said in Consul's words", "[hcl]")
         "at column 3, line 1: match: argument 1 should be type int, got type bool");
   CHECK(filled("${match(name.suffix)}") ==
         "__builtin_StringToInt: strconv.ParseInt: parsing \"web\": invalid syntax");
+  for (const std::string real : {"0.0 / 0", "1.0 / 0", "-1.0 / 0"})
+    CHECK(filled("${true ? 0 : " + real + "} ${false ? 0 : " + real + "}") == "0 -9223372036854775808");
   CHECK(filled("${1 / 0}") == "__builtin_IntMath: divide by zero");
   CHECK(filled("${name.full") == "parse error at 1:12: expected \"}\" but found end of string");
   CHECK(filled("${}") == "parse error at 1:3: expected expression but found \"}\"");
