@@ -18,7 +18,7 @@ from harness.process import Piped, run
 
 ALLOWED, FORBIDDEN = "127.0.1.1", "127.0.0.1"
 TTL = 20  # seconds, of the library's session and lease
-SWEEP = 3  # seconds, ServiceCopies::kInterval
+SWEEP = 3  # seconds, CopyRemover::kInterval
 LIMIT = 60  # seconds, for hangs
 RULES = """
 service "web" { policy = "write" }

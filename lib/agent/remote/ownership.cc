@@ -65,7 +65,7 @@ Result<ObservedService> read_owner(const Ending& ending, const std::string& serv
   if (!ending.response.ok()) return ending.response.status();
   const http1::ClientResponse& response = *ending.response;
   ObservedService seen;
-  if (!response.header(model::kAgentlessHeader).empty()) seen.node = model::kAgentlessNode;
+  seen.site.cluster = response.header(model::kAgentlessHeader);
   if (response.status == 404) return seen;
   // The status also reports the health.
   const bool has_health = response.status == 200 || response.status == 429 || response.status == 503;
@@ -78,7 +78,7 @@ Result<ObservedService> read_owner(const Ending& ending, const std::string& serv
   seen.owner = claim.notes.empty() ? Owner::kSelf : Owner::kSuccessor;
   seen.endpoint = endpoint_of(*health->front().service);
   for (const model::CheckPtr& check : health->front().checks) {
-    if (seen.node.empty()) seen.node = check->node.str();
+    if (seen.site == Site()) seen.site.node = check->node.str();
     seen.checks[check->check_id.str()] = check->status.str();
     if (check->check_id.view() != lease) continue;
     seen.owner = owner_by_lease(*check, claim);

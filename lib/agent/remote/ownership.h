@@ -33,13 +33,22 @@ enum class Owner : std::uint8_t {
   kSuccessor,
 };
 
+/// Where a registration is kept, as far as a response shows it.
+struct Site {
+  std::string cluster{};  ///< set by an agentless server
+  std::string node{};     ///< of an ordinary agent; empty if the service has no checks
+
+  bool is_agentless() const noexcept { return !cluster.empty(); }
+  friend bool operator==(const Site&, const Site&) = default;
+};
+
 /// What an agent has under a service ID.
 struct ObservedService {
   Owner owner = Owner::kNobody;
   std::map<std::string, std::string> checks{};  ///< their statuses, by ID
-  std::string node{};                           ///< in the catalog; empty if the response does not show it
-  std::string lease_status{};                   ///< empty: it has no lease
-  bool is_latest = false;                       ///< its lease shows that it is the claim's own registration
+  Site site{};
+  std::string lease_status{};  ///< empty: it has no lease
+  bool is_latest = false;      ///< its lease shows that it is the claim's own registration
   model::ServiceAddress endpoint{};
 };
 

@@ -50,10 +50,10 @@ class RemoteAgent::Impl final : public std::enable_shared_from_this<Impl>, priva
   explicit Impl(Link& link)
       : link_(link),
         process_(std::to_string(link.env().random().next())),
-        copies_(link, process_, std::bind_front(&Impl::intent, this),
-                [this](const std::string& id) {
-                  if (services_.contains(id)) services_.at(id).verify();
-                }),
+        remover_(link, process_, std::bind_front(&Impl::intent, this),
+                 [this](const std::string& id) {
+                   if (services_.contains(id)) services_.at(id).verify();
+                 }),
         delayed_(link.env()),
         self_timer_(link.env().make_timer()) {}
   ~Impl() override { link_.forget(*this); }
@@ -203,14 +203,14 @@ class RemoteAgent::Impl final : public std::enable_shared_from_this<Impl>, priva
  private:
   Duration now() const { return link_.env().clock().monotonic(); }
 
-  ServiceCopies::Intent intent(const std::string& id) const {
+  CopyRemover::Intent intent(const std::string& id) const {
     const auto found = services_.find(id);
-    return found == services_.end() ? ServiceCopies::Intent::kGone : found->second.intent();
+    return found == services_.end() ? CopyRemover::Intent::kGone : found->second.intent();
   }
 
   ServiceReconciler& reconciler(const std::string& id) {
     return services_
-        .try_emplace(id, link_, copies_, id, process_,
+        .try_emplace(id, link_, remover_, id, process_,
                      [this, id] {
                        for (auto [at, end] = checks_of_.equal_range(id); at != end;
                             at = checks_of_.erase(at)) {
@@ -302,7 +302,7 @@ class RemoteAgent::Impl final : public std::enable_shared_from_this<Impl>, priva
 
   Link& link_;
   const std::string process_;  // see Claim
-  ServiceCopies copies_;
+  CopyRemover remover_;
   std::map<std::string, ServiceReconciler> services_;
   std::map<std::string, std::string> service_of_;      // by check
   std::multimap<std::string, std::string> checks_of_;  // by service

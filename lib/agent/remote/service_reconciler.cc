@@ -6,7 +6,6 @@
 
 #include "lib/agent/remote/agent_requests.h"
 #include "lib/foundation/base/strings.h"
-#include "lib/model/catalog/agentless.h"
 
 namespace discovery::remote {
 namespace {
@@ -23,10 +22,11 @@ void complete(ServiceReconciler::Done done, const Status& status) {
 
 }  // namespace
 
-ServiceReconciler::ServiceReconciler(Link& link, ServiceCopies& copies, std::string id, std::string process,
+ServiceReconciler::ServiceReconciler(Link& link, CopyRemover& remover, std::string id, std::string process,
                                      std::function<void()> on_finished)
     : link_(link),
-      copies_(copies),
+      remover_(remover),
+      copies_(remover.ledger()),
       id_(std::move(id)),
       on_finished_(std::move(on_finished)),
       claim_{std::move(process)},
@@ -78,22 +78,23 @@ void ServiceReconciler::note_registration(const Status& status, const std::strin
                                           const Claim& claim) {
   if (sent_to_.empty()) return;
   const bool is_refused = !status.ok() && status.code() != Code::kUnknownOutcome;
-  for (std::size_t i = 0; i < sent_to_.size() - (is_refused ? 1 : 0); ++i) {
-    const std::pair attempt(sent_to_[i], claim);
-    if (std::ranges::count(unconfirmed_, attempt) == 0) unconfirmed_.push_back(attempt);
-  }
+  for (std::size_t i = 0; i < sent_to_.size() - (is_refused ? 1 : 0); ++i)
+    copies_.note_attempt(sent_to_[i], id_, claim, status.ok() && i + 1 == sent_to_.size());
   // Without a lease, a copy cannot be told from another process's, which a failed call must leave alone.
   if (!status.ok() && claim.notes.empty() && !desired_) return;
-  for (const auto& [agent, sent] : std::exchange(unconfirmed_, {}))
-    copies_.note_sent(agent, id_, token, sent);
-  if (!status.ok()) return;
-  copies_.set_token(id_, token);
-  home_ = sent_to_.back();
+  copies_.adopt_attempts(id_, token);
+  if (status.ok()) {
+    home_ = sent_to_.back();
+    copies_.note_accepted(home_, id_, token);
+  }
+  // The other copies stay until a read has shown that they are separate from this one.
+  needs_read_ |= copies_.has_several(id_);
 }
 
-ServiceCopies::Intent ServiceReconciler::intent() const {
-  using enum ServiceCopies::Intent;
-  if (is_adding_ || (desired_ && keeps_copy_ && is_displaced())) return kMoving;
+CopyRemover::Intent ServiceReconciler::intent() const {
+  using enum CopyRemover::Intent;
+  if (is_adding_) return kMoving;
+  if (desired_ && keeps_copy_ && is_displaced()) return kAtLatestAgent;
   if (!desired_ || owner_ == Owner::kSuccessor) return kWithdrawing;
   return home_ == link_.connections().current() ? kAtAgentInUse : kMoving;
 }
@@ -147,7 +148,7 @@ void ServiceReconciler::deregister(const Call& call, Next next) {
   auto end = [this, next = std::move(next)](const Status& result) mutable {
     const Status status = result.code() == Code::kNotFound ? Status() : result;
     if (status.ok()) copies_.note_absent(sent_to_.back(), id_);
-    copies_.remove_everywhere(id_);
+    remover_.remove_everywhere(id_);
     if (status.ok() || (base::is_rejection(status) && now() - *removing_since_ > kRefusedRemovalLimit))
       removing_since_.reset();
     next(status);
@@ -269,8 +270,7 @@ Owner ServiceReconciler::owner_at(const AgentAddress& agent, const ObservedServi
   if (lacks_lease && successor_ && successor_->agent == agent && successor_->endpoint == seen.endpoint)
     return Owner::kSuccessor;
   if (seen.owner != Owner::kSuccessor || agent == home_) return seen.owner;
-  if (lacks_lease && seen.node != model::kAgentlessNode && copies_.may_lack_lease(agent, id_))
-    return Owner::kSelf;
+  if (lacks_lease && copies_.matches_own(agent, id_, seen)) return Owner::kSelf;
   return seen.lease_status == model::kCritical ? Owner::kPredecessor : Owner::kSuccessor;
 }
 
@@ -280,7 +280,7 @@ void ServiceReconciler::on_read(ObservedService seen) {
   const bool changed = std::exchange(owner_, seen.owner) != seen.owner;
   successor_ = owner_ == Owner::kSuccessor ? std::optional(Successor{agent, seen.endpoint}) : std::nullopt;
   owner_ == Owner::kSelf ? copies_.note_read(agent, id_, token_, claim_, seen)
-                         : copies_.note_absent(agent, id_, seen.node);
+                         : copies_.note_absent(agent, id_, seen.site);
   if (!desired_) return;
   if (changed && owner_ == Owner::kSuccessor) log_successor(seen);
   if (changed && owner_ == Owner::kNobody) log(Level::kInfo, "the agent has lost it; registering it again");
@@ -301,12 +301,12 @@ void ServiceReconciler::on_read(ObservedService seen) {
 
 /// Whether `agent` shows the registration that `home_` has, rather than a copy of it.
 bool ServiceReconciler::is_same_registration(const AgentAddress& agent, const ObservedService& seen) const {
-  if (copies_.was_read(home_, id_) ? copies_.is_shared(agent, home_, id_)
-                                   : seen.node == model::kAgentlessNode)
+  if (copies_.was_read(home_, id_) ? copies_.is_shared(agent, home_, id_) : seen.site.is_agentless())
     return true;
   // If it may be the same agent at a new address, a replacement must not end an operator's maintenance mode.
+  const CopyLedger::Copy* const copy = copies_.find(agent, id_);
   return !has_used_maintenance_ && seen.checks.contains(desired_->maintenance_check()) &&
-         agent.url == home_.url && copies_.was_found(agent, id_) && seen.endpoint == claim_.endpoint;
+         agent.url == home_.url && copy != nullptr && copy->was_found && seen.endpoint == claim_.endpoint;
 }
 
 void ServiceReconciler::log_successor(const ObservedService& seen) const {

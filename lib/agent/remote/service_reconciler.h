@@ -6,12 +6,11 @@
 #include <optional>
 #include <stop_token>
 #include <string>
-#include <utility>
 #include <vector>
 
+#include "lib/agent/remote/copy_remover.h"
 #include "lib/agent/remote/desired_service.h"
 #include "lib/agent/remote/link.h"
-#include "lib/agent/remote/service_copies.h"
 #include "lib/foundation/base/lifetime.h"
 #include "lib/foundation/base/retry.h"
 #include "lib/foundation/base/state_tracker.h"
@@ -29,7 +28,7 @@ class ServiceReconciler final : private Link::Observer {
 
   /// `process` is as in Claim. `on_finished` is called from the loop once there is nothing to maintain or
   /// remove, and may destroy this object.
-  ServiceReconciler(Link& link, ServiceCopies& copies, std::string id, std::string process,
+  ServiceReconciler(Link& link, CopyRemover& remover, std::string id, std::string process,
                     std::function<void()> on_finished);
   ~ServiceReconciler() override;
   ServiceReconciler(const ServiceReconciler&) = delete;
@@ -58,7 +57,7 @@ class ServiceReconciler final : private Link::Observer {
   /// The registration outlives the process and gets no more changes. If it is current now, it can therefore
   /// stay at its agent when a later move finds the ID taken.
   void release() { keeps_copy_ = !is_displaced(); }
-  ServiceCopies::Intent intent() const;
+  CopyRemover::Intent intent() const;
   bool is_removing() const noexcept { return removing_since_.has_value(); }
   /// Compares with the agent's state now.
   void verify();
@@ -110,7 +109,8 @@ class ServiceReconciler final : private Link::Observer {
   Duration now() const { return link_.env().clock().monotonic(); }
 
   Link& link_;
-  ServiceCopies& copies_;
+  CopyRemover& remover_;
+  CopyLedger& copies_;
   const std::string id_;
   const std::function<void()> on_finished_;
   Claim claim_;
@@ -119,8 +119,6 @@ class ServiceReconciler final : private Link::Observer {
   std::optional<Duration> removing_since_;
   Owner owner_ = Owner::kNobody;       ///< by the latest read
   std::vector<AgentAddress> sent_to_;  ///< by the latest request; a response comes from the last one
-  /// Registrations that an agent may have, and that `copies_` does not know.
-  std::vector<std::pair<AgentAddress, Claim>> unconfirmed_;
   AgentAddress home_;  ///< the agent that has received the changes since the latest registration
   std::optional<Successor> successor_;  ///< by the latest read
   Duration step_began_{};

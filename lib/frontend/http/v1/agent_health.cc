@@ -56,19 +56,21 @@ void write_health(codec::JsonWriter& writer, const model::ServiceHealth& health,
   writer.end_object();
 }
 
-/// Sends a body with the word that says why the status is as it is.
+/// Sends a body with the word that says why the status is as it is. `cluster`: the one that would own the
+/// instance, if it is agentless.
 void send(Reply reply, int status, std::string_view reason, std::string_view type, std::string body,
-          bool agentless = false) {
+          std::optional<std::string_view> cluster = std::nullopt) {
   http1::Response response = reply.response(status);
   response.headers.add("X-Consul-Reason", reason);
-  if (agentless) response.headers.add(model::kAgentlessHeader, "true");
+  if (cluster) response.headers.add(model::kAgentlessHeader, cluster->empty() ? "true" : *cluster);
   response.headers.add("Content-Type", type);
   if (type == kJsonType) reply.end_json(body);
   response.body = std::move(body);
   std::move(reply).send(std::move(response));
 }
 
-void send_by_id(Reply reply, const Healths& found, const std::string& id, bool text, const Options& options) {
+void send_by_id(Reply reply, const Healths& found, const std::string& id, bool text, const Options& options,
+                std::optional<std::string_view> cluster) {
   std::string json;
   if (found.empty()) {
     const std::string reason = "ServiceId " + id + " not found";
@@ -79,14 +81,15 @@ void send_by_id(Reply reply, const Healths& found, const std::string& id, bool t
     writer.field("Service", std::optional<bool>());
     writer.field("Checks", std::optional<bool>());
     writer.end_object();
-    return send(std::move(reply), 404, reason, kJsonType, std::move(json), options.agentless);
+    return send(std::move(reply), 404, reason, kJsonType, std::move(json), cluster);
   }
   const model::ServiceHealth& health = found.front();
   const int status = status_of(health.status);
   if (text) return send(std::move(reply), status, health.status, "text/plain", health.status);
   codec::JsonWriter writer(json, reply.style());
   write_health(writer, health, options.datacenter);
-  send(std::move(reply), status, health.status, kJsonType, std::move(json), health.agentless);
+  send(std::move(reply), status, health.status, kJsonType, std::move(json),
+       health.agentless ? cluster : std::nullopt);
 }
 
 void send_by_name(Reply reply, const Healths& found, const std::string& name, bool text,
@@ -138,9 +141,11 @@ void agent_health_by_id(Request& request, Reply reply) {
   const std::string id(request.tail);
   request.context.agent.service_health_by_id(id, caller(request))
       .then([reply = std::move(reply), id, text = wants_text(request),
-             &options = request.context.options](Result<Healths> found) mutable {
+             &context = request.context](Result<Healths> found) mutable {
         if (!found.ok()) return std::move(reply).fail(found.status());
-        send_by_id(std::move(reply), *found, id, text, options);
+        std::optional<std::string> cluster;
+        if (context.options.agentless && context.around.cluster_id) cluster = context.around.cluster_id();
+        send_by_id(std::move(reply), *found, id, text, context.options, cluster);
       });
 }
 

@@ -1,7 +1,5 @@
 // The copies of a registration that moves between agents leave behind.
 
-#include "lib/agent/remote/service_copies.h"
-
 #include <algorithm>
 #include <memory>
 #include <string>
@@ -9,6 +7,7 @@
 
 #include <catch2/catch.hpp>
 
+#include "lib/agent/remote/copy_remover.h"
 #include "lib/agent/remote/link.h"
 #include "lib/agent/remote/remote_agent.h"
 #include "tests/unit/agent/remote/odd_world.h"
@@ -373,21 +372,25 @@ TEST_CASE("a registration whose response is lost is removed after a move") {
   CHECK(it.counts() == "0 1");
 }
 
-/// ServiceCopies alone, with scripted agents at every loopback address.
+/// CopyRemover alone, with scripted agents at every loopback address.
 struct ScriptedCopies : OddWorld {
   ScriptedCopies() { serve(*loopback); }
+  void note_sent(const std::string& address, const std::string& id) {
+    copies.ledger().note_attempt({0, address}, id, {}, true);
+    copies.ledger().adopt_attempts(id, {});
+  }
 
   const std::unique_ptr<env::Listener> loopback = std::move(*client.listen({"0.0.0.0", 8500}, {}));
   const Options options{.urls = {"http://localhost:8500"}};
   Link link{client, options, {*parse_server_url(options.urls.front())}, nullptr};
-  ServiceCopies::Intent intent = ServiceCopies::Intent::kGone;
-  ServiceCopies copies{link, "1", [this](const std::string&) { return intent; }, [](const std::string&) {}};
+  CopyRemover::Intent intent = CopyRemover::Intent::kGone;
+  CopyRemover copies{link, "1", [this](const std::string&) { return intent; }, [](const std::string&) {}};
 };
 
 TEST_CASE_METHOD(ScriptedCopies, "only the latest agents are remembered") {
   answer = [](const std::string&) { return Script{http(404, "")}; };
   for (int agent = 1; agent <= 40; ++agent) {
-    copies.note_sent({0, "127.0.0." + std::to_string(agent)}, "at-" + std::to_string(agent) + "-", {}, {});
+    note_sent("127.0.0." + std::to_string(agent), "at-" + std::to_string(agent) + "-");
     world.run_for(1ms);
   }
   world.run_for(10s);
@@ -396,14 +399,26 @@ TEST_CASE_METHOD(ScriptedCopies, "only the latest agents are remembered") {
   CHECK(count("/at-9-") == 1);
 }
 
+TEST_CASE_METHOD(ScriptedCopies, "only the latest attempts are remembered") {
+  CopyLedger& ledger = copies.ledger();
+  const AgentAddress agent{0, "127.0.0.1"};
+  for (std::size_t id = 0; id <= CopyLedger::kMaxAttempts; ++id) {
+    for (int retry = 0; retry < 3; ++retry) ledger.note_attempt(agent, std::to_string(id), {}, false);
+  }
+  CHECK(ledger.at(agent).empty());
+  for (const char* id : {"0", "1"}) ledger.adopt_attempts(id, {});
+  CHECK(ledger.find(agent, "0") == nullptr);
+  CHECK(ledger.find(agent, "1") != nullptr);
+}
+
 TEST_CASE_METHOD(ScriptedCopies, "copies stay while a service moves, and a refusal slows their removal") {
   answer = [](const std::string&) { return Script{http(403, "Permission denied")}; };
-  intent = ServiceCopies::Intent::kMoving;
-  copies.note_sent({0, "127.0.0.1"}, "web", {}, {});
-  copies.note_read(link.connections().current(), "web", {}, {}, {.node = "other"});
+  intent = CopyRemover::Intent::kMoving;
+  note_sent("127.0.0.1", "web");
+  copies.ledger().note_read(link.connections().current(), "web", {}, {}, {.site = {.node = "other"}});
   world.run_for(10s);
   CHECK(count("/web") == 0);
-  intent = ServiceCopies::Intent::kAtAgentInUse;
+  intent = CopyRemover::Intent::kAtAgentInUse;
   world.run_for(30s);
   CHECK(count("/web") == 2);
 }

@@ -8,34 +8,13 @@
 
 #include <catch2/catch.hpp>
 
-#include "tests/unit/sdk/api/fleet_host.h"
+#include "tests/unit/sdk/api/web_instances.h"
 
 namespace discovery::api {
 namespace {
 
-/// The instances of "web" as "node:port", each followed by its checks that do not pass.
-std::string web_instances(node::Fleet& fleet, std::size_t at = 0) {
-  model::ListServiceHealth query;
-  query.service = "web";
-  model::Read read;
-  read.call.token = fleet.config_of(0).acl.enabled ? kFleetRootToken : "";
-  const auto answer = value_of(fleet, fleet.backend(at).query(query, read));
-  std::string text;
-  for (const auto& row : std::get<model::CheckServiceNodes>(answer.value())) {
-    text += row.node->name + ":" + std::to_string(row.service->port) + " ";
-    for (const auto& check : row.checks) {
-      if (check->status.view() != "passing") text += check->check_id.str() + " ";
-    }
-  }
-  return text;
-}
-
 AgentOptions at_two_clients() {
   return {.mode = Mode::kRemote, .remote_urls = {"http://c1:8500", "http://c2:8500"}};
-}
-
-ServiceSpec web_service(std::uint16_t port, Duration lease) {
-  return {.name = "web", .id = "web", .address = "192.0.2.1", .port = port, .lease = lease};
 }
 
 /// A program with the URLs of two client agents.
@@ -195,6 +174,34 @@ TEST_CASE_METHOD(TwoClients, "a copy that has missed a change is removed althoug
   CHECK(web_instances(fleet) == "c2:2 ");
 }
 
+TEST_CASE_METHOD(TwoClients, "a released service that finds its ID taken keeps only its latest copy",
+                 "[failover]") {
+  const bool changes_address = GENERATE(false, true);
+  CAPTURE(changes_address);
+  fleet.add("c3");
+  host.emplace(machine, AgentOptions{.mode = Mode::kRemote,
+                                     .remote_urls = {"http://c1:8500", "http://c2:8500", "http://c3:8500"}});
+  const FleetHost other(fleet.world.add_env("other"),
+                        {.mode = Mode::kRemote, .remote_urls = {"http://c3:8500"}});
+  fleet.world.run_for(10s);
+  const auto neighbour = value_of(fleet, other.registry().add(web_service(3, 30s)));
+  auto web = add(1, 0s);
+  const auto api = value_of(fleet, host->registry().add({.name = "api"}));
+  cut_off(first, 40s);
+  web = add(2, 0s);
+  web.release();
+  cut_off(second, 40s);
+  if (changes_address) {
+    fleet.crash(second);
+    fleet.move(second, "10.9.9.9");
+    fleet.restart(second);
+  }
+  reconnect(first, 0s);
+  reconnect(second, 3min);
+  CHECK(web_instances(fleet) == "c2:2 c3:3 ");
+  CHECK(fleet.find(0, "api") == "c3 ");
+}
+
 TEST_CASE_METHOD(TwoClients, "a replaced process recognizes its own registration after a restore",
                  "[failover]") {
   auto web = add(1, 0s);
@@ -223,9 +230,31 @@ TEST_CASE_METHOD(TwoClients, "the copy of a failed registration is removed after
   applied.service.address = "192.0.2.1";
   applied.service.port = 3;
   value_of(fleet, fleet.agent(first).parts().local->register_service(applied, {}));
+  fleet.world.run_for(GENERATE(0s, 45s, 600s));
   const auto web = add(1, 0s);
   reconnect(first, 30s);
   CHECK(web_instances(fleet) == "c2:1 ");
+}
+
+TEST_CASE_METHOD(TwoClients, "a registration that reaches the previous agent late is removed", "[failover]") {
+  auto web = add(1, 0s);
+  cut_off(first, 0s);
+  REQUIRE(code_of(fleet, host->registry().add(web_service(3, 0s), {.timeout = 1s})) == "unknown_outcome");
+  fleet.world.run_for(40s);
+  reconnect(first, 30s);
+  REQUIRE(web_instances(fleet) == "c2:1 ");
+  model::ServiceSpec late;
+  late.service.name = "web";
+  late.service.address = "192.0.2.1";
+  late.service.port = 3;
+  value_of(fleet, fleet.agent(first).parts().local->register_service(late, {}));
+  fleet.world.run_for(5s);
+  CHECK(web_instances(fleet) == "c2:1 ");
+
+  fleet.world.run_for(1min);  // from now on it is another process's
+  value_of(fleet, fleet.agent(first).parts().local->register_service(late, {}));
+  fleet.world.run_for(1min);
+  CHECK(web_instances(fleet) == "c1:3 c2:1 ");
 }
 
 TEST_CASE_METHOD(TwoClients, "an agent's new address keeps an operator's maintenance mode", "[failover]") {
@@ -324,6 +353,57 @@ TEST_CASE("a move from an agentless server to an agent leaves no copy", "[failov
   std::map<std::string, std::string> expected{
       {"stay", "c1:1 "}, {"successor", "c1:2 "}, {"replaced", "_agentless:2 c1:1 "}};
   CHECK(web_instances(fleet, 2) == expected[next]);
+}
+
+TEST_CASE("a move back to agentless servers recognizes the copy from before the service had a lease",
+          "[failover]") {
+  const std::size_t server = GENERATE(0U, 1U);
+  const bool deregisters = GENERATE(false, true);
+  CAPTURE(server, deregisters);
+  node::Fleet fleet(1, 3, [](agent::Config& config) { config.agentless.enabled = config.server; });
+  const std::size_t client = fleet.add("c1");
+  fleet.world.run_for(30s);
+  env::SimEnv& machine = fleet.world.add_env("host");
+  const FleetHost host(machine, {.mode = Mode::kRemote,
+                                 .remote_urls = {"http://s1:8500", "http://c1:8500", "http://s2:8500"}});
+  auto web = value_of(fleet, host.registry().add(web_service(1, 0s)));
+  for (const std::size_t each : {0U, 1U}) fleet.world.block(machine, fleet.machine(each));
+  fleet.world.run_for(40s);
+  web = value_of(fleet, host.registry().add(web_service(2, 30s)));
+  fleet.world.block(machine, fleet.machine(client));
+  fleet.world.run_for(20s);
+  if (deregisters) REQUIRE(code_of(fleet, web.deregister({.timeout = 1s})) != "ok");
+  fleet.world.unblock(machine, fleet.machine(server));
+  fleet.world.run_for(1min);
+  fleet.world.unblock(machine, fleet.machine(client));
+  fleet.world.run_for(30s);
+  CHECK(web_instances(fleet, 2) == (deregisters ? "" : "_agentless:2 "));
+}
+
+TEST_CASE("a move between the agentless servers of two clusters leaves no copy", "[failover]") {
+  const std::string datacenter = GENERATE("dc1", "dc2");
+  const Duration lease = GENERATE(Duration(0s), Duration(1h));
+  const bool deregisters = GENERATE(false, true);
+  CAPTURE(datacenter, lease, deregisters);
+  node::Fleet fleet(1, 1, [](agent::Config& config) { config.agentless.enabled = true; });
+  const std::size_t other = fleet.add("other", [&](agent::Config& config) {
+    config.server = config.bootstrap = true;
+    config.datacenter = datacenter;
+    config.lan.retry_join.clear();
+  });
+  fleet.world.run_for(20s);
+  env::SimEnv& machine = fleet.world.add_env("host");
+  const FleetHost host(machine,
+                       {.mode = Mode::kRemote, .remote_urls = {"http://s1:8500", "http://other:8500"}});
+  auto web = value_of(fleet, host.registry().add(web_service(1, lease)));
+  fleet.world.block(machine, fleet.machine(0));
+  fleet.world.run_for(40s);
+  REQUIRE(web_instances(fleet, other) == "_agentless:1 ");
+  if (deregisters) value_of(fleet, web.deregister());
+  fleet.world.unblock(machine, fleet.machine(0));
+  fleet.world.run_for(15s);
+  CHECK(web_instances(fleet).empty());
+  CHECK(web_instances(fleet, other) == (deregisters ? "" : "_agentless:1 "));
 }
 
 TEST_CASE_METHOD(AgentlessServers, "a deregistered service spares a later one at a previous server",

@@ -187,6 +187,26 @@ TEST_CASE("the successor owns the ID after the agent has lost its state", "[remo
   CHECK(found->front()->port == 2);
 }
 
+TEST_CASE("if only one process has a lease, the first to register again owns the ID", "[remote_agent]") {
+  RemoteWorld world;
+  const bool first_has_lease = GENERATE(false, true);
+  CAPTURE(first_has_lease);
+  const auto next = world.start({.mode = Mode::kRemote, .remote_urls = {"http://server:8500"}}, "next");
+  const Registration old = world.take(
+      world.client->registry().add({.name = "web", .port = 1, .lease = first_has_lease ? 30s : 0s}));
+  const Registration successor =
+      world.take(next->registry().add({.name = "web", .port = 2, .lease = first_has_lease ? 0s : 30s}));
+  world.simulation.cut("server", "next");
+  world.simulation.crash(std::move(world.server));
+  world.server = world.start({.http_listen = "10.0.0.1:8500", .advertise = "10.0.0.1"}, "server");
+  world.simulation.run_for(1min);
+  world.simulation.mend("server", "next");
+  world.simulation.run_for(2min);
+  const auto found = world.take(world.server->registry().find("web")).value;
+  REQUIRE(found->size() == 1);
+  CHECK(found->front()->port == 1);
+}
+
 TEST_CASE("maintenance mode is restored with the service", "[remote_agent]") {
   RemoteWorld world;
   Registration web = world.take(world.client->registry().add({.name = "web"}));

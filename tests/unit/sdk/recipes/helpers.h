@@ -2,7 +2,6 @@
 
 #include <chrono>
 #include <cstdint>
-#include <cstdlib>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -15,6 +14,8 @@
 
 #include <discovery/leader.h>
 #include <discovery/testing/simulation.h>
+
+#include "tests/support/environment.h"
 
 namespace discovery::recipes_test {
 
@@ -32,11 +33,6 @@ inline void check_error(const Status& status, Code code, const std::string& text
   INFO(status.to_string());
   CHECK(status.code() == code);
   CHECK(status.message().find(text) != std::string::npos);
-}
-
-inline std::uint64_t from_environment(const char* name, std::uint64_t otherwise) {
-  const char* const text = std::getenv(name);  // NOLINT(concurrency-mt-unsafe): nothing sets it
-  return text == nullptr ? otherwise : std::stoull(text);
 }
 
 /// Waits in real time.

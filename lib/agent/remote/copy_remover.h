@@ -6,21 +6,19 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <optional>
 #include <string>
-#include <vector>
 
+#include "lib/agent/remote/copy_ledger.h"
 #include "lib/agent/remote/link.h"
-#include "lib/agent/remote/ownership.h"
 #include "lib/net/dial/dial.h"
 
 namespace discovery::remote {
 
-/// Tracks which agents may hold a service, and removes the copies that a move to another URL or address
-/// leaves behind as soon as their agent responds. Does nothing if there is only one address.
+/// Removes the copies of services that a move to another URL or address leaves behind, as soon as their agent
+/// responds. Does nothing if there is only one address.
 ///
 /// Threads: the loop's. Blocks: never.
-class ServiceCopies {
+class CopyRemover {
  public:
   /// How often agents with leftover copies are tried.
   static constexpr Duration kInterval = std::chrono::seconds(3);
@@ -36,50 +34,23 @@ class ServiceCopies {
 
   /// Where a service should be.
   enum class Intent : std::uint8_t {
-    kAtAgentInUse,  ///< which has its current definition
-    kMoving,        ///< the agent in use may not have that yet, so every copy stays
-    kWithdrawing,   ///< nowhere; a ServiceReconciler is responsible for the agent in use
-    kGone,          ///< nowhere
+    kAtAgentInUse,   ///< which has its current definition
+    kMoving,         ///< the agent in use may not have that yet, so every copy stays
+    kAtLatestAgent,  ///< which is no longer in use
+    kWithdrawing,    ///< nowhere; a ServiceReconciler is responsible for the agent in use
+    kGone,           ///< nowhere
   };
 
   /// `process` is as in Claim. `verify` has a service compared with the agent in use.
-  ServiceCopies(Link& link, std::string process, std::function<Intent(const std::string&)> intent,
-                std::function<void(const std::string&)> verify);
+  CopyRemover(Link& link, std::string process, std::function<Intent(const std::string&)> intent,
+              std::function<void(const std::string&)> verify);
 
-  /// The agent may have received a registration, with `token` or else the default token.
-  void note_sent(const AgentAddress& agent, const std::string& id, const std::string& token,
-                 const Claim& claim);
-  /// A read has shown this process's registration, which should be as in `claim`.
-  void note_read(const AgentAddress& agent, const std::string& id, const std::string& token,
-                 const Claim& claim, const ObservedService& seen);
-  /// The agent has no registration of this process's. `node` is as in ObservedService, if a read has shown
-  /// it.
-  void note_absent(const AgentAddress& agent, const std::string& id, const std::string& node = {});
-  /// An agent has accepted this token for the service, so it replaces those of all copies.
-  void set_token(const std::string& id, const std::string& token);
-
-  /// Whether both show one and the same registration, as agentless servers and the addresses of one agent do.
-  /// False unless reads have shown their nodes.
-  bool is_shared(const AgentAddress& first, const AgentAddress& second, const std::string& id) const;
-  /// Whether a registration without a lease at this agent counts as this process's.
-  bool may_lack_lease(const AgentAddress& agent, const std::string& id) const;
-  bool was_read(const AgentAddress& agent, const std::string& id) const;
-  /// Whether a read showed the service there, although no registration had been sent to that address.
-  bool was_found(const AgentAddress& agent, const std::string& id) const;
+  CopyLedger& ledger() noexcept { return ledger_; }
   /// Removes a deregistered service from the other agents now, except those that have failed to respond.
   void remove_everywhere(const std::string& id);
 
  private:
-  struct Copy {
-    std::string token{};
-    bool may_lack_lease = false;
-    std::optional<std::string> node{};  ///< unset until a read has shown the copy
-    bool was_found = false;
-    bool is_gone_if_agentless = false;  ///< an agentless server has lacked it since the latest registration
-    std::vector<model::ServiceAddress> endpoints{};  ///< of the definitions that it may have
-  };
   struct Holder {
-    std::map<std::string, Copy> copies;  ///< by service ID
     Duration used_at{};
     Duration paused_until{};
     health::Dialer::Addresses replaced_by;  ///< empty unless the name has lost this address
@@ -96,13 +67,7 @@ class ServiceCopies {
 
   const AgentAddress& in_use() const { return link_.connections().current(); }
   Duration now() const { return link_.env().clock().monotonic(); }
-  Holder& track(const AgentAddress& agent);
-  Copy& record(const AgentAddress& agent, const std::string& id, const Copy& initial,
-               const model::ServiceAddress& endpoint);
-  /// At any agent, because several may show one registration.
-  bool has_used(const std::string& id, const model::ServiceAddress& endpoint) const;
-  void for_each_copy(const std::string& id, const std::function<void(Copy&)>& change);
-  const Copy* find(const AgentAddress& agent, const std::string& id) const;
+  void track(const AgentAddress& agent);
   bool is_leftover(const AgentAddress& agent, const std::string& id) const;
   void sweep_later();
   void forget_agents();
@@ -113,6 +78,7 @@ class ServiceCopies {
   /// Skips a copy that another process has replaced.
   void on_read(const AgentAddress& agent, const std::string& id, const Ending& ending);
   void on_removed(const AgentAddress& agent, const std::string& id, const Ending& ending);
+  void on_gone(const AgentAddress& agent, const std::string& id, const Site& site);
   void on_failed(const AgentAddress& agent, const std::string& id, const Status& failure);
   void send(const AgentAddress& agent, const std::string& token, Request request, Connections::Done done);
   void delay_exit(Holder& holder);
@@ -123,6 +89,7 @@ class ServiceCopies {
   const std::string process_;
   const std::function<Intent(const std::string&)> intent_;
   const std::function<void(const std::string&)> verify_;
+  CopyLedger ledger_;
   health::Dialer dialer_;
   std::map<AgentAddress, Holder> holders_;
   std::unique_ptr<env::Timer> timer_;

@@ -1,0 +1,170 @@
+#include "lib/agent/remote/copy_ledger.h"
+
+#include <algorithm>
+
+namespace discovery::remote {
+
+CopyLedger::CopyLedger(std::function<void(const AgentAddress&)> on_recorded)
+    : on_recorded_(std::move(on_recorded)) {}
+
+std::pair<CopyLedger::Copy&, bool> CopyLedger::record(const AgentAddress& agent, const std::string& id,
+                                                      const std::string& token,
+                                                      const model::ServiceAddress& endpoint) {
+  const auto [entry, is_new] = agents_[agent].try_emplace(id);
+  Copy& copy = entry->second;
+  if (is_new) copy.token = token;
+  if (std::ranges::count(copy.endpoints, endpoint) == 0) copy.endpoints.push_back(endpoint);
+  on_recorded_(agent);
+  return {copy, is_new};
+}
+
+void CopyLedger::note_attempt(const AgentAddress& agent, const std::string& id, const Claim& claim,
+                              bool is_answered) {
+  Attempt attempt{agent, id, claim, is_answered};
+  if (!on_recorded_ || std::ranges::count(attempts_, attempt) > 0) return;
+  if (attempts_.size() == kMaxAttempts) attempts_.pop_front();
+  attempts_.push_back(std::move(attempt));
+}
+
+void CopyLedger::adopt_attempts(const std::string& id, const std::string& token) {
+  for (const Attempt& attempt : attempts_) {
+    if (attempt.id != id) continue;
+    Copy& copy = record(attempt.agent, id, token, attempt.claim.endpoint).first;
+    if (!attempt.is_answered) {
+      copy.is_unanswered = true;
+      copy.late_until.reset();
+    }
+    if (!attempt.claim.notes.empty()) continue;
+    copy.may_lack_lease = true;
+    for_each_copy(id, [](const AgentAddress&, Copy& each) { each.gone_from.clear(); });
+  }
+  std::erase_if(attempts_, [&](const Attempt& attempt) { return attempt.id == id; });
+}
+
+void CopyLedger::note_accepted(const AgentAddress& agent, const std::string& id, const std::string& token) {
+  for_each_copy(id, [&](const AgentAddress& holder, Copy& copy) {
+    copy.token = token;
+    copy.is_latest = holder == agent;
+  });
+}
+
+void CopyLedger::note_read(const AgentAddress& agent, const std::string& id, const std::string& token,
+                           const Claim& claim, const ObservedService& seen) {
+  if (!on_recorded_) return;
+  const auto [copy, is_new] = record(agent, id, token, claim.endpoint);
+  copy.was_found |= is_new;
+  copy.site = seen.site;
+  copy.may_lack_lease = seen.lease_status.empty() || claim.notes.empty();
+  if (!copy.may_lack_lease) note_gone_from(seen.site, id);
+}
+
+bool CopyLedger::recognize(const AgentAddress& agent, const std::string& id, const ObservedService& seen) {
+  if (seen.owner != Owner::kSelf || find(agent, id) == nullptr) return false;
+  if (seen.lease_status.empty() && !matches_own(agent, id, seen)) return false;
+  agents_.at(agent).at(id).site = seen.site;
+  return true;
+}
+
+void CopyLedger::note_absent(const AgentAddress& agent, const std::string& id, const Site& site) {
+  note_gone_from(site, id);
+  const Copy* const known = find(agent, id);
+  if (known == nullptr) return;
+  if (known->site) note_gone_from(*known->site, id);
+  agents_.at(agent).erase(id);
+  if (agents_.at(agent).empty()) forget(agent);
+}
+
+void CopyLedger::note_gone_from(const Site& site, const std::string& id) {
+  if (site.is_agentless())
+    for_each_copy(id, [&](const AgentAddress&, Copy& copy) { copy.gone_from.insert(site.cluster); });
+}
+
+bool CopyLedger::may_still_arrive(const AgentAddress& agent, const std::string& id, Duration now) {
+  const Copy* const known = find(agent, id);
+  if (known == nullptr || !known->is_unanswered) return false;
+  std::optional<Duration>& until = agents_.at(agent).at(id).late_until;
+  if (!until) until = now + kLateWindow;
+  return now < *until;
+}
+
+void CopyLedger::note_new_address(const AgentAddress& from, const AgentAddress& to) {
+  for (const auto& [id, original] : at(from)) {
+    for (const model::ServiceAddress& endpoint : original.endpoints) {
+      const auto [copy, is_new] = record(to, id, original.token, endpoint);
+      if (is_new) copy.gone_from = original.gone_from;
+      copy.may_lack_lease |= original.may_lack_lease;
+      copy.is_latest |= original.is_latest;
+    }
+  }
+}
+
+const CopyLedger::Copies& CopyLedger::at(const AgentAddress& agent) const {
+  static const Copies none;
+  const auto found = agents_.find(agent);
+  return found == agents_.end() ? none : found->second;
+}
+
+const CopyLedger::Copy* CopyLedger::find(const AgentAddress& agent, const std::string& id) const {
+  const Copies& copies = at(agent);
+  const auto found = copies.find(id);
+  return found == copies.end() ? nullptr : &found->second;
+}
+
+bool CopyLedger::was_read(const AgentAddress& agent, const std::string& id) const {
+  const Copy* const copy = find(agent, id);
+  return copy != nullptr && copy->site;
+}
+
+bool CopyLedger::has_several(const std::string& id) const {
+  return std::ranges::count_if(agents_, [&](const auto& each) { return each.second.contains(id); }) > 1;
+}
+
+bool CopyLedger::matches_own(const AgentAddress& agent, const std::string& id,
+                             const ObservedService& seen) const {
+  // Every server of a cluster shows an agentless registration, whichever one has received it.
+  const auto may_be_there = [&](const AgentAddress& holder, const Copy& copy) {
+    const bool is_there =
+        holder == agent || (seen.site.is_agentless() && (!copy.site || copy.site == seen.site));
+    return is_there && copy.may_lack_lease && !copy.gone_from.contains(seen.site.cluster);
+  };
+  const auto has_endpoint = [&](const AgentAddress&, const Copy& copy) {
+    return std::ranges::count(copy.endpoints, seen.endpoint) > 0;
+  };
+  return any_copy(id, may_be_there) && any_copy(id, has_endpoint);
+}
+
+bool CopyLedger::is_shared(const AgentAddress& first, const AgentAddress& second,
+                           const std::string& id) const {
+  const Copy* const one = find(first, id);
+  const Copy* const other = find(second, id);
+  if (one == nullptr || other == nullptr || !one->site || one->site != other->site) return false;
+  // Equal node names are not enough, because the agents may be in different clusters.
+  return one->site->is_agentless() || (!one->site->node.empty() && (one->was_found || other->was_found));
+}
+
+bool CopyLedger::is_superseded(const AgentAddress& agent, const std::string& id) const {
+  const Copy* const copy = find(agent, id);
+  if (copy == nullptr || copy->is_latest) return false;
+  return any_copy(id, [&](const AgentAddress& holder, const Copy& later) {
+    // Without checks, the two may be one registration although their sites do not show it.
+    return later.is_latest && later.site && !is_shared(agent, holder, id) &&
+           !(later.was_found && later.site == copy->site);
+  });
+}
+
+void CopyLedger::for_each_copy(const std::string& id,
+                               const std::function<void(const AgentAddress&, Copy&)>& change) {
+  for (auto& [agent, copies] : agents_) {
+    if (const auto found = copies.find(id); found != copies.end()) change(agent, found->second);
+  }
+}
+
+bool CopyLedger::any_copy(const std::string& id,
+                          const std::function<bool(const AgentAddress&, const Copy&)>& test) const {
+  return std::ranges::any_of(agents_, [&](const auto& each) {
+    const auto found = each.second.find(id);
+    return found != each.second.end() && test(each.first, found->second);
+  });
+}
+
+}  // namespace discovery::remote
