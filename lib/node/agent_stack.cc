@@ -385,13 +385,7 @@ class WholeAgent final : public AgentStack {
             [this] { return chain_.admit_transaction(); },
             [this] { return cluster_status(); },
             audit_->log(),
-            [this](const Call& call) { return doctor_.diagnose(call); },
-            [this] { return cluster_id(); }};
-  }
-
-  /// A standalone server's is its node ID.
-  std::string cluster_id() const {
-    return config_.server ? components_.server->log().cluster_id().value_or(facts_.node_id) : "";
+            [this](const Call& call) { return doctor_.diagnose(call); }};
   }
 
   /// The part of readiness that needs no token.

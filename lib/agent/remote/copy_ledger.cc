@@ -1,27 +1,33 @@
 #include "lib/agent/remote/copy_ledger.h"
 
 #include <algorithm>
+#include <tuple>
 
 namespace discovery::remote {
 
-CopyLedger::CopyLedger(std::function<void(const AgentAddress&)> on_recorded)
-    : on_recorded_(std::move(on_recorded)) {}
+CopyLedger::CopyLedger(bool is_enabled, Clock& clock, OnRecorded on_recorded)
+    : is_enabled_(is_enabled), clock_(clock), on_recorded_(std::move(on_recorded)) {}
 
 std::pair<CopyLedger::Copy&, bool> CopyLedger::record(const AgentAddress& agent, const std::string& id,
                                                       const std::string& token,
-                                                      const model::ServiceAddress& endpoint) {
+                                                      const model::ServiceAddress& endpoint,
+                                                      Duration valid_at) {
   const auto [entry, is_new] = agents_[agent].try_emplace(id);
   Copy& copy = entry->second;
   if (is_new) copy.token = token;
   if (std::ranges::count(copy.endpoints, endpoint) == 0) copy.endpoints.push_back(endpoint);
-  on_recorded_(agent);
+  on_recorded_(agent, valid_at);
   return {copy, is_new};
 }
 
 void CopyLedger::note_attempt(const AgentAddress& agent, const std::string& id, const Claim& claim,
                               bool is_answered) {
-  Attempt attempt{agent, id, claim, is_answered};
-  if (!on_recorded_ || std::ranges::count(attempts_, attempt) > 0) return;
+  if (!is_enabled_) return;
+  Attempt attempt{agent, id, claim.endpoint, !claim.notes.empty(), is_answered, clock_.monotonic()};
+  const auto key = [](const Attempt& each) {
+    return std::tie(each.agent, each.id, each.endpoint, each.has_lease, each.is_answered);
+  };
+  std::erase_if(attempts_, [&](const Attempt& earlier) { return key(earlier) == key(attempt); });
   if (attempts_.size() == kMaxAttempts) attempts_.pop_front();
   attempts_.push_back(std::move(attempt));
 }
@@ -29,32 +35,34 @@ void CopyLedger::note_attempt(const AgentAddress& agent, const std::string& id, 
 void CopyLedger::adopt_attempts(const std::string& id, const std::string& token) {
   for (const Attempt& attempt : attempts_) {
     if (attempt.id != id) continue;
-    Copy& copy = record(attempt.agent, id, token, attempt.claim.endpoint).first;
-    if (!attempt.is_answered) {
-      copy.is_unanswered = true;
-      copy.late_until.reset();
-    }
-    if (!attempt.claim.notes.empty()) continue;
+    Copy& copy = record(attempt.agent, id, token, attempt.endpoint, attempt.ended).first;
+    if (!attempt.is_answered) copy.late_until = attempt.ended + kLateWindow;
+    if (attempt.has_lease) continue;
     copy.may_lack_lease = true;
     for_each_copy(id, [](const AgentAddress&, Copy& each) { each.gone_from.clear(); });
   }
   std::erase_if(attempts_, [&](const Attempt& attempt) { return attempt.id == id; });
 }
 
-void CopyLedger::note_accepted(const AgentAddress& agent, const std::string& id, const std::string& token) {
+void CopyLedger::note_accepted(const AgentAddress& agent, const std::string& id, const std::string& token,
+                               const Claim& claim) {
   for_each_copy(id, [&](const AgentAddress& holder, Copy& copy) {
     copy.token = token;
-    copy.is_latest = holder == agent;
+    copy.is_accepted_last = holder == agent;
+    if (holder != agent || claim.notes.empty() || may_still_arrive(agent, id)) return;
+    copy.may_lack_lease = false;
+    if (copy.site) note_gone_from(*copy.site, id);
   });
 }
 
 void CopyLedger::note_read(const AgentAddress& agent, const std::string& id, const std::string& token,
                            const Claim& claim, const ObservedService& seen) {
-  if (!on_recorded_) return;
-  const auto [copy, is_new] = record(agent, id, token, claim.endpoint);
+  if (!is_enabled_) return;
+  const auto [copy, is_new] = record(agent, id, token, claim.endpoint, clock_.monotonic());
   copy.was_found |= is_new;
   copy.site = seen.site;
-  copy.may_lack_lease = seen.lease_status.empty() || claim.notes.empty();
+  copy.may_lack_lease = seen.lease_status.empty() || claim.notes.empty() ||
+                        (copy.may_lack_lease && may_still_arrive(agent, id));
   if (!copy.may_lack_lease) note_gone_from(seen.site, id);
 }
 
@@ -65,8 +73,15 @@ bool CopyLedger::recognize(const AgentAddress& agent, const std::string& id, con
   return true;
 }
 
-void CopyLedger::note_absent(const AgentAddress& agent, const std::string& id, const Site& site) {
-  note_gone_from(site, id);
+void CopyLedger::note_absent(const AgentAddress& agent, const std::string& id, const ObservedService& seen) {
+  // It may have been sent to another server of the datacenter, and only a read there can show that.
+  const bool may_be_own =
+      seen.owner != Owner::kNobody && seen.lease_status.empty() && has_used(id, seen.endpoint);
+  if (!may_be_own) note_gone_from(seen.site, id);
+  note_removed(agent, id);
+}
+
+void CopyLedger::note_removed(const AgentAddress& agent, const std::string& id) {
   const Copy* const known = find(agent, id);
   if (known == nullptr) return;
   if (known->site) note_gone_from(*known->site, id);
@@ -76,24 +91,16 @@ void CopyLedger::note_absent(const AgentAddress& agent, const std::string& id, c
 
 void CopyLedger::note_gone_from(const Site& site, const std::string& id) {
   if (site.is_agentless())
-    for_each_copy(id, [&](const AgentAddress&, Copy& copy) { copy.gone_from.insert(site.cluster); });
-}
-
-bool CopyLedger::may_still_arrive(const AgentAddress& agent, const std::string& id, Duration now) {
-  const Copy* const known = find(agent, id);
-  if (known == nullptr || !known->is_unanswered) return false;
-  std::optional<Duration>& until = agents_.at(agent).at(id).late_until;
-  if (!until) until = now + kLateWindow;
-  return now < *until;
+    for_each_copy(id, [&](const AgentAddress&, Copy& copy) { copy.gone_from.insert(site.datacenter); });
 }
 
 void CopyLedger::note_new_address(const AgentAddress& from, const AgentAddress& to) {
   for (const auto& [id, original] : at(from)) {
     for (const model::ServiceAddress& endpoint : original.endpoints) {
-      const auto [copy, is_new] = record(to, id, original.token, endpoint);
+      const auto [copy, is_new] = record(to, id, original.token, endpoint, clock_.monotonic());
       if (is_new) copy.gone_from = original.gone_from;
       copy.may_lack_lease |= original.may_lack_lease;
-      copy.is_latest |= original.is_latest;
+      copy.is_accepted_last |= original.is_accepted_last;
     }
   }
 }
@@ -119,18 +126,24 @@ bool CopyLedger::has_several(const std::string& id) const {
   return std::ranges::count_if(agents_, [&](const auto& each) { return each.second.contains(id); }) > 1;
 }
 
+bool CopyLedger::may_still_arrive(const AgentAddress& agent, const std::string& id) const {
+  const Copy* const copy = find(agent, id);
+  return copy != nullptr && clock_.monotonic() < copy->late_until &&
+         !(copy->site && copy->site->is_agentless());
+}
+
+bool CopyLedger::has_used(const std::string& id, const model::ServiceAddress& endpoint) const {
+  return any_copy(id, [&](const AgentAddress&, const Copy& copy) {
+    return std::ranges::count(copy.endpoints, endpoint) > 0;
+  });
+}
+
 bool CopyLedger::matches_own(const AgentAddress& agent, const std::string& id,
                              const ObservedService& seen) const {
-  // Every server of a cluster shows an agentless registration, whichever one has received it.
-  const auto may_be_there = [&](const AgentAddress& holder, const Copy& copy) {
-    const bool is_there =
-        holder == agent || (seen.site.is_agentless() && (!copy.site || copy.site == seen.site));
-    return is_there && copy.may_lack_lease && !copy.gone_from.contains(seen.site.cluster);
-  };
-  const auto has_endpoint = [&](const AgentAddress&, const Copy& copy) {
-    return std::ranges::count(copy.endpoints, seen.endpoint) > 0;
-  };
-  return any_copy(id, may_be_there) && any_copy(id, has_endpoint);
+  return has_used(id, seen.endpoint) && any_copy(id, [&](const AgentAddress& holder, const Copy& copy) {
+           const bool is_there = holder == agent || (seen.site.is_agentless() && copy.site == seen.site);
+           return is_there && copy.may_lack_lease && !copy.gone_from.contains(seen.site.datacenter);
+         });
 }
 
 bool CopyLedger::is_shared(const AgentAddress& first, const AgentAddress& second,
@@ -144,10 +157,10 @@ bool CopyLedger::is_shared(const AgentAddress& first, const AgentAddress& second
 
 bool CopyLedger::is_superseded(const AgentAddress& agent, const std::string& id) const {
   const Copy* const copy = find(agent, id);
-  if (copy == nullptr || copy->is_latest) return false;
+  if (copy == nullptr || copy->is_accepted_last) return false;
   return any_copy(id, [&](const AgentAddress& holder, const Copy& later) {
     // Without checks, the two may be one registration although their sites do not show it.
-    return later.is_latest && later.site && !is_shared(agent, holder, id) &&
+    return later.is_accepted_last && later.site && !is_shared(agent, holder, id) &&
            !(later.was_found && later.site == copy->site);
   });
 }

@@ -15,17 +15,17 @@ CopyRemover::CopyRemover(Link& link, std::string process, std::function<Intent(c
       process_(std::move(process)),
       intent_(std::move(intent)),
       verify_(std::move(verify)),
-      ledger_(link.connections().has_alternatives() ? std::bind_front(&CopyRemover::track, this)
-                                                    : std::function<void(const AgentAddress&)>()),
+      ledger_(link.connections().has_alternatives(), link.env().clock(),
+              std::bind_front(&CopyRemover::track, this)),
       dialer_(link.env()) {}
 
-void CopyRemover::track(const AgentAddress& agent) {
+void CopyRemover::track(const AgentAddress& agent, Duration valid_at) {
   if (!timer_) {
     timer_ = link_.env().make_timer();
     sweep_later();
   }
   const auto [entry, is_new] = holders_.try_emplace(agent);
-  if (is_new || agent == in_use()) entry->second.used_at = now();
+  if (is_new || agent == in_use()) entry->second.used_at = std::max(entry->second.used_at, valid_at);
 }
 
 bool CopyRemover::is_leftover(const AgentAddress& agent, const std::string& id) const {
@@ -125,7 +125,9 @@ void CopyRemover::on_read(const AgentAddress& agent, const std::string& id, cons
   if (is_own)
     return send(agent, copy->token, deregister_request(true, id),
                 std::bind_front(&CopyRemover::on_removed, this, agent, id));
-  on_gone(agent, id, seen->site);
+  if (seen->site.is_agentless() || !ledger_.may_still_arrive(agent, id))
+    ledger_.note_absent(agent, id, *seen);
+  remove_next(agent, id);
 }
 
 void CopyRemover::on_removed(const AgentAddress& agent, const std::string& id, const Ending& ending) {
@@ -133,14 +135,7 @@ void CopyRemover::on_removed(const AgentAddress& agent, const std::string& id, c
   // Both addresses may lead to one agent after all, so the removed copy may have been the only one.
   if (status.ok() || status.code() == Code::kUnknownOutcome) verify_(id);
   if (!status.ok() && status.code() != Code::kNotFound) return on_failed(agent, id, status);
-  const CopyLedger::Copy* const copy = ledger_.find(agent, id);
-  on_gone(agent, id, copy != nullptr ? copy->site.value_or(Site()) : Site());
-}
-
-void CopyRemover::on_gone(const AgentAddress& agent, const std::string& id, const Site& site) {
-  // An agentless server drops a write whose caller has left.
-  if (site.is_agentless() || !ledger_.may_still_arrive(agent, id, now()))
-    ledger_.note_absent(agent, id, site);
+  if (!ledger_.may_still_arrive(agent, id)) ledger_.note_removed(agent, id);
   remove_next(agent, id);
 }
 

@@ -67,7 +67,7 @@ class CopyRemover {
 
   const AgentAddress& in_use() const { return link_.connections().current(); }
   Duration now() const { return link_.env().clock().monotonic(); }
-  void track(const AgentAddress& agent);
+  void track(const AgentAddress& agent, Duration valid_at);
   bool is_leftover(const AgentAddress& agent, const std::string& id) const;
   void sweep_later();
   void forget_agents();
@@ -78,7 +78,6 @@ class CopyRemover {
   /// Skips a copy that another process has replaced.
   void on_read(const AgentAddress& agent, const std::string& id, const Ending& ending);
   void on_removed(const AgentAddress& agent, const std::string& id, const Ending& ending);
-  void on_gone(const AgentAddress& agent, const std::string& id, const Site& site);
   void on_failed(const AgentAddress& agent, const std::string& id, const Status& failure);
   void send(const AgentAddress& agent, const std::string& token, Request request, Connections::Done done);
   void delay_exit(Holder& holder);

@@ -65,7 +65,7 @@ Result<ObservedService> read_owner(const Ending& ending, const std::string& serv
   if (!ending.response.ok()) return ending.response.status();
   const http1::ClientResponse& response = *ending.response;
   ObservedService seen;
-  seen.site.cluster = response.header(model::kAgentlessHeader);
+  seen.site.datacenter = response.header(model::kAgentlessHeader);
   if (response.status == 404) return seen;
   // The status also reports the health.
   const bool has_health = response.status == 200 || response.status == 429 || response.status == 503;

@@ -35,10 +35,10 @@ enum class Owner : std::uint8_t {
 
 /// Where a registration is kept, as far as a response shows it.
 struct Site {
-  std::string cluster{};  ///< set by an agentless server
-  std::string node{};     ///< of an ordinary agent; empty if the service has no checks
+  std::string datacenter{};  ///< set by an agentless server
+  std::string node{};        ///< of an ordinary agent; empty if the service has no checks
 
-  bool is_agentless() const noexcept { return !cluster.empty(); }
+  bool is_agentless() const noexcept { return !datacenter.empty(); }
   friend bool operator==(const Site&, const Site&) = default;
 };
 

@@ -58,10 +58,11 @@ void ServiceReconciler::add(model::ServiceSpec spec, const Call& call, Done done
 
 void ServiceReconciler::on_added(model::ServiceSpec spec, const std::string& token, const Status& status) {
   is_adding_ = false;
+  may_confirm_ = true;
   note_registration(status, token, claim_of(spec, claim_.process));
   if (!status.ok() && status.code() != Code::kUnknownOutcome) return;
   successor_.reset();
-  undo_again_ |= !status.ok();
+  if (!status.ok()) undo_until_ = now() + CopyLedger::kLateWindow;
   if (!status.ok() && desired_) return desired_->undo(spec);
   claim_ = claim_of(spec, claim_.process);
   token_ = token;
@@ -85,10 +86,11 @@ void ServiceReconciler::note_registration(const Status& status, const std::strin
   copies_.adopt_attempts(id_, token);
   if (status.ok()) {
     home_ = sent_to_.back();
-    copies_.note_accepted(home_, id_, token);
+    copies_.note_accepted(home_, id_, token, claim);
   }
   // The other copies stay until a read has shown that they are separate from this one.
-  needs_read_ |= copies_.has_several(id_);
+  if (!copies_.was_read(home_, id_) && copies_.has_several(id_))
+    needs_read_ |= std::exchange(may_confirm_, false);
 }
 
 CopyRemover::Intent ServiceReconciler::intent() const {
@@ -147,7 +149,7 @@ void ServiceReconciler::remove(const Call& call, Done done) {
 void ServiceReconciler::deregister(const Call& call, Next next) {
   auto end = [this, next = std::move(next)](const Status& result) mutable {
     const Status status = result.code() == Code::kNotFound ? Status() : result;
-    if (status.ok()) copies_.note_absent(sent_to_.back(), id_);
+    if (status.ok()) copies_.note_removed(sent_to_.back(), id_);
     remover_.remove_everywhere(id_);
     if (status.ok() || (base::is_rejection(status) && now() - *removing_since_ > kRefusedRemovalLimit))
       removing_since_.reset();
@@ -190,7 +192,7 @@ void ServiceReconciler::on_default_token_changed() {
 }
 
 void ServiceReconciler::on_up() {
-  needs_read_ = true;
+  needs_read_ = may_confirm_ = true;
   // A failed request makes the link check the agent too, which must not cut the backoff short.
   if (std::exchange(was_down_, false) || !retry_.is_failing()) advance();
 }
@@ -222,8 +224,9 @@ void ServiceReconciler::reconcile() {
   step_began_ = now();
   const Call patient{.token = token_, .timeout = kStepTimeout};
   if (recheck_at_ && now() >= *recheck_at_) {
-    recheck_at_.reset();
-    if (std::exchange(undo_again_, false) && desired_) desired_->register_again();
+    if (undo_until_ && desired_) desired_->register_again();
+    if (undo_until_ && now() >= *undo_until_) undo_until_.reset();
+    recheck_at_ = undo_until_;
     needs_read_ = true;
     if (!desired_ && !removing_since_ && !claim_.notes.empty()) removing_since_ = now();
   }
@@ -280,13 +283,14 @@ void ServiceReconciler::on_read(ObservedService seen) {
   const bool changed = std::exchange(owner_, seen.owner) != seen.owner;
   successor_ = owner_ == Owner::kSuccessor ? std::optional(Successor{agent, seen.endpoint}) : std::nullopt;
   owner_ == Owner::kSelf ? copies_.note_read(agent, id_, token_, claim_, seen)
-                         : copies_.note_absent(agent, id_, seen.site);
+                         : copies_.note_absent(agent, id_, seen);
+  may_confirm_ |= owner_ == Owner::kSelf;
   if (!desired_) return;
   if (changed && owner_ == Owner::kSuccessor) log_successor(seen);
   if (changed && owner_ == Owner::kNobody) log(Level::kInfo, "the agent has lost it; registering it again");
   // No renewal would notice that the ID is free again.
-  if (is_displaced() && !keeps_copy_ && claim_.notes.empty() && !recheck_at_)
-    recheck_at_ = now() + kStepTimeout;
+  if (is_displaced() && !keeps_copy_ && claim_.notes.empty())
+    recheck_at_ = std::min(recheck_at_.value_or(Duration::max()), now() + kStepTimeout);
   if (owner_ == Owner::kSelf && agent != home_) {
     if (!is_same_registration(agent, seen)) {
       seen.owner = Owner::kPredecessor;  // a copy from before a move, which has missed all later changes
@@ -301,7 +305,8 @@ void ServiceReconciler::on_read(ObservedService seen) {
 
 /// Whether `agent` shows the registration that `home_` has, rather than a copy of it.
 bool ServiceReconciler::is_same_registration(const AgentAddress& agent, const ObservedService& seen) const {
-  if (copies_.was_read(home_, id_) ? copies_.is_shared(agent, home_, id_) : seen.site.is_agentless())
+  if (copies_.was_read(home_, id_) ? copies_.is_shared(agent, home_, id_)
+                                   : seen.site.is_agentless() && seen.endpoint == claim_.endpoint)
     return true;
   // If it may be the same agent at a new address, a replacement must not end an operator's maintenance mode.
   const CopyLedger::Copy* const copy = copies_.find(agent, id_);

@@ -123,7 +123,10 @@ class ServiceReconciler final : private Link::Observer {
   std::optional<Successor> successor_;  ///< by the latest read
   Duration step_began_{};
   bool keeps_copy_ = false;  ///< see release()
-  bool undo_again_ = false;  ///< at `recheck_at_`
+  /// Until then an add() of unknown outcome may still arrive, so each recheck registers the service again.
+  std::optional<Duration> undo_until_;
+  /// Whether a read may follow the next registration. Only once, because an agent may never show the service.
+  bool may_confirm_ = true;
   bool needs_read_ = false;
   bool busy_ = false;
   bool is_adding_ = false;

@@ -82,8 +82,6 @@ struct Surroundings {
   audit::Log* audit = nullptr;                 ///< null: there is no audit log
   /// For GET /v1/operator/doctor; only on the main loop.
   std::function<Async<std::vector<model::Finding>>(Call)> diagnose{};
-  /// Differs between servers that share no catalog; only on the main loop.
-  std::function<std::string()> cluster_id{};
 };
 
 /// What all endpoints of one API work with. Threads: the loop's.

@@ -56,21 +56,21 @@ void write_health(codec::JsonWriter& writer, const model::ServiceHealth& health,
   writer.end_object();
 }
 
-/// Sends a body with the word that says why the status is as it is. `cluster`: the one that would own the
-/// instance, if it is agentless.
+/// Sends a body with the word that says why the status is as it is. `agentless`: the datacenter, if the
+/// cluster would own the instance.
 void send(Reply reply, int status, std::string_view reason, std::string_view type, std::string body,
-          std::optional<std::string_view> cluster = std::nullopt) {
+          std::string_view agentless = {}) {
   http1::Response response = reply.response(status);
   response.headers.add("X-Consul-Reason", reason);
-  if (cluster) response.headers.add(model::kAgentlessHeader, cluster->empty() ? "true" : *cluster);
+  if (!agentless.empty()) response.headers.add(model::kAgentlessHeader, agentless);
   response.headers.add("Content-Type", type);
   if (type == kJsonType) reply.end_json(body);
   response.body = std::move(body);
   std::move(reply).send(std::move(response));
 }
 
-void send_by_id(Reply reply, const Healths& found, const std::string& id, bool text, const Options& options,
-                std::optional<std::string_view> cluster) {
+void send_by_id(Reply reply, const Healths& found, const std::string& id, bool text, const Options& options) {
+  const std::string_view datacenter = options.datacenter;
   std::string json;
   if (found.empty()) {
     const std::string reason = "ServiceId " + id + " not found";
@@ -81,15 +81,16 @@ void send_by_id(Reply reply, const Healths& found, const std::string& id, bool t
     writer.field("Service", std::optional<bool>());
     writer.field("Checks", std::optional<bool>());
     writer.end_object();
-    return send(std::move(reply), 404, reason, kJsonType, std::move(json), cluster);
+    return send(std::move(reply), 404, reason, kJsonType, std::move(json),
+                options.agentless ? datacenter : "");
   }
   const model::ServiceHealth& health = found.front();
   const int status = status_of(health.status);
   if (text) return send(std::move(reply), status, health.status, "text/plain", health.status);
   codec::JsonWriter writer(json, reply.style());
-  write_health(writer, health, options.datacenter);
+  write_health(writer, health, datacenter);
   send(std::move(reply), status, health.status, kJsonType, std::move(json),
-       health.agentless ? cluster : std::nullopt);
+       health.agentless ? datacenter : "");
 }
 
 void send_by_name(Reply reply, const Healths& found, const std::string& name, bool text,
@@ -141,11 +142,9 @@ void agent_health_by_id(Request& request, Reply reply) {
   const std::string id(request.tail);
   request.context.agent.service_health_by_id(id, caller(request))
       .then([reply = std::move(reply), id, text = wants_text(request),
-             &context = request.context](Result<Healths> found) mutable {
+             &options = request.context.options](Result<Healths> found) mutable {
         if (!found.ok()) return std::move(reply).fail(found.status());
-        std::optional<std::string> cluster;
-        if (context.options.agentless && context.around.cluster_id) cluster = context.around.cluster_id();
-        send_by_id(std::move(reply), *found, id, text, context.options, cluster);
+        send_by_id(std::move(reply), *found, id, text, options);
       });
 }
 

@@ -50,7 +50,8 @@ void status_ready(Request& request, Reply reply) {
                                  "/v1/status/ready is not available: the agent has no control interface");
   const Status status = readiness();
   http1::Response response = reply.response(status.ok() ? 200 : 503);
-  if (request.context.agent.self().agentless) response.headers.add(model::kAgentlessHeader, "true");
+  if (request.context.agent.self().agentless)
+    response.headers.add(model::kAgentlessHeader, request.context.options.datacenter);
   if (status.ok()) {
     std::string body = R"("ready")";
     reply.end_json(body);

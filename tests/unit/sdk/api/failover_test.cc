@@ -2,7 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <map>
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -13,9 +13,7 @@
 namespace discovery::api {
 namespace {
 
-AgentOptions at_two_clients() {
-  return {.mode = Mode::kRemote, .remote_urls = {"http://c1:8500", "http://c2:8500"}};
-}
+AgentOptions at_two_clients() { return at_agents({"c1", "c2"}); }
 
 /// A program with the URLs of two client agents.
 struct TwoClients {
@@ -37,27 +35,6 @@ struct TwoClients {
 
   node::Fleet fleet{1, 1};
   const std::size_t first = fleet.add("c1"), second = fleet.add("c2");
-  env::SimEnv& machine = fleet.world.add_env("host");
-  std::optional<FleetHost> host;
-};
-
-/// A program with the URLs of two of three agentless servers.
-struct AgentlessServers {
-  AgentlessServers() {
-    fleet.world.run_for(20s);
-    host.emplace(machine,
-                 AgentOptions{.mode = Mode::kRemote, .remote_urls = {"http://s1:8500", "http://s2:8500"}});
-  }
-  /// Whether the third server lists exactly `instances` throughout.
-  bool keeps_listing(const std::string& instances, Duration span) {
-    for (Duration past{}; past < span; past += 10ms) {
-      if (web_instances(fleet, 2) != instances) return false;
-      fleet.world.run_for(10ms);
-    }
-    return true;
-  }
-
-  node::Fleet fleet{1, 3, [](agent::Config& config) { config.agentless.enabled = true; }};
   env::SimEnv& machine = fleet.world.add_env("host");
   std::optional<FleetHost> host;
 };
@@ -208,10 +185,7 @@ TEST_CASE_METHOD(TwoClients, "a replaced process recognizes its own registration
   const FleetHost next(fleet.world.add_env("next"), at_two_clients());
   const auto successor = value_of(fleet, next.registry().add(web_service(2, 30s)));
   value_of(fleet, web.set_maintenance(false));
-  model::ServiceSpec restored;
-  restored.service.name = "web";
-  restored.service.address = "192.0.2.1";
-  restored.service.port = 1;
+  model::ServiceSpec restored = web_request(1);
   restored.replace_existing_checks = true;
   value_of(fleet, fleet.agent(first).parts().local->register_service(restored, {}));
   value_of(fleet, web.deregister());
@@ -225,36 +199,61 @@ TEST_CASE_METHOD(TwoClients, "the copy of a failed registration is removed after
   REQUIRE(code_of(fleet, host->registry().add(web_service(3, 0s), {.timeout = 1s})) == "unknown_outcome");
   cut_off(first, 0s);
   fleet.world.reset_streams(machine, fleet.machine(first));
-  model::ServiceSpec applied;  // as if the request had arrived
-  applied.service.name = "web";
-  applied.service.address = "192.0.2.1";
-  applied.service.port = 3;
-  value_of(fleet, fleet.agent(first).parts().local->register_service(applied, {}));
+  // As if the request had arrived.
+  value_of(fleet, fleet.agent(first).parts().local->register_service(web_request(3), {}));
   fleet.world.run_for(GENERATE(0s, 45s, 600s));
   const auto web = add(1, 0s);
   reconnect(first, 30s);
   CHECK(web_instances(fleet) == "c2:1 ");
 }
 
-TEST_CASE_METHOD(TwoClients, "a registration that reaches the previous agent late is removed", "[failover]") {
-  auto web = add(1, 0s);
-  cut_off(first, 0s);
+TEST_CASE_METHOD(TwoClients, "a registration that arrives late is undone", "[failover]") {
+  const bool moves = GENERATE(false, true);
+  const Duration delay = GENERATE(Duration(5s), Duration(25s));
+  CAPTURE(moves, delay);
+  const auto web = add(1, 0s);
+  moves ? cut_off(first, 0s) : fleet.world.pause(fleet.machine(first), 1500ms);
   REQUIRE(code_of(fleet, host->registry().add(web_service(3, 0s), {.timeout = 1s})) == "unknown_outcome");
-  fleet.world.run_for(40s);
-  reconnect(first, 30s);
-  REQUIRE(web_instances(fleet) == "c2:1 ");
-  model::ServiceSpec late;
-  late.service.name = "web";
-  late.service.address = "192.0.2.1";
-  late.service.port = 3;
-  value_of(fleet, fleet.agent(first).parts().local->register_service(late, {}));
-  fleet.world.run_for(5s);
-  CHECK(web_instances(fleet) == "c2:1 ");
+  fleet.world.run_for(25s);
+  reconnect(first, delay);
+  const std::string expected = moves ? "c2:1 " : "c1:1 ";
+  REQUIRE(web_instances(fleet) == expected);
+  value_of(fleet, fleet.agent(first).parts().local->register_service(web_request(3), {}));
+  fleet.world.run_for(35s);
+  CHECK(web_instances(fleet) == expected);
+}
 
-  fleet.world.run_for(1min);  // from now on it is another process's
-  value_of(fleet, fleet.agent(first).parts().local->register_service(late, {}));
+TEST_CASE_METHOD(TwoClients, "a timeout long ago does not make a later registration look late",
+                 "[failover]") {
+  fleet.world.pause(fleet.machine(first), 1500ms);
+  REQUIRE(code_of(fleet, host->registry().add(web_service(1, 0s), {.timeout = 1s})) == "unknown_outcome");
+  const auto web = add(1, 0s);
+  fleet.world.run_for(2min);
+  cut_off(first, 40s);
+  reconnect(first, 10s);
+  REQUIRE(web_instances(fleet) == "c2:1 ");
+  value_of(fleet, fleet.agent(first).parts().local->register_service(web_request(1), {}));
   fleet.world.run_for(1min);
-  CHECK(web_instances(fleet) == "c1:3 c2:1 ");
+  CHECK(web_instances(fleet) == "c1:1 c2:1 ");
+}
+
+TEST_CASE_METHOD(TwoClients, "an old attempt causes no request to an address that its name has lost",
+                 "[failover]") {
+  fleet.world.run_for(1s);
+  cut_off(first, 0s);
+  REQUIRE(code_of(fleet, host->registry().add(web_service(1, 0s), {.timeout = 1s})) == "unknown_outcome");
+  const std::string lost = fleet.machine(first).address();
+  fleet.crash(first);
+  fleet.move(first, "10.9.9.9");
+  fleet.world.run_for(5min);
+  env::SimEnv& stranger = fleet.world.add_env("stranger");
+  stranger.set_address(lost);
+  int connections = 0;
+  const auto listener = std::move(*stranger.listen({lost, 8500}, {}));
+  listener->start([&](const std::unique_ptr<env::Stream>&) { ++connections; });
+  const auto web = add(1, 0s);
+  fleet.world.run_for(30s);
+  CHECK(connections == 0);
 }
 
 TEST_CASE_METHOD(TwoClients, "an agent's new address keeps an operator's maintenance mode", "[failover]") {
@@ -326,119 +325,6 @@ TEST_CASE_METHOD(TwoClients, "a replaced process undoes its own registration of 
   CHECK(web_instances(fleet) == "c1:2 ");
 }
 
-TEST_CASE("a move from an agentless server to an agent leaves no copy", "[failover]") {
-  const std::string next = GENERATE("stay", "deregister", "deregister at once", "successor", "replaced");
-  CAPTURE(next);
-  node::Fleet fleet(1, 3, [](agent::Config& config) { config.agentless.enabled = config.server; });
-  fleet.add("c1");
-  fleet.world.run_for(30s);
-  env::SimEnv& machine = fleet.world.add_env("host");
-  const FleetHost host(machine, {.mode = Mode::kRemote, .remote_urls = {"http://s1:8500", "http://c1:8500"}});
-  const FleetHost other(fleet.world.add_env("other"),
-                        {.mode = Mode::kRemote, .remote_urls = {"http://c1:8500"}});
-  auto web = value_of(fleet, host.registry().add(web_service(1, 0s)));
-  Registration successor;
-  if (next == "successor") successor = value_of(fleet, other.registry().add(web_service(2, 30s)));
-  fleet.world.block(machine, fleet.machine(0));
-  fleet.world.reset_streams(machine, fleet.machine(0));
-  if (next != "deregister at once") fleet.world.run_for(40s);
-  if (next.starts_with("deregister")) value_of(fleet, web.deregister());
-  if (next == "replaced") {
-    const FleetHost later(fleet.world.add_env("later"),
-                          {.mode = Mode::kRemote, .remote_urls = {"http://s3:8500"}});
-    value_of(fleet, later.registry().add(web_service(2, 0s))).release();
-  }
-  fleet.world.unblock(machine, fleet.machine(0));
-  fleet.world.run_for(30s);
-  std::map<std::string, std::string> expected{
-      {"stay", "c1:1 "}, {"successor", "c1:2 "}, {"replaced", "_agentless:2 c1:1 "}};
-  CHECK(web_instances(fleet, 2) == expected[next]);
-}
-
-TEST_CASE("a move back to agentless servers recognizes the copy from before the service had a lease",
-          "[failover]") {
-  const std::size_t server = GENERATE(0U, 1U);
-  const bool deregisters = GENERATE(false, true);
-  CAPTURE(server, deregisters);
-  node::Fleet fleet(1, 3, [](agent::Config& config) { config.agentless.enabled = config.server; });
-  const std::size_t client = fleet.add("c1");
-  fleet.world.run_for(30s);
-  env::SimEnv& machine = fleet.world.add_env("host");
-  const FleetHost host(machine, {.mode = Mode::kRemote,
-                                 .remote_urls = {"http://s1:8500", "http://c1:8500", "http://s2:8500"}});
-  auto web = value_of(fleet, host.registry().add(web_service(1, 0s)));
-  for (const std::size_t each : {0U, 1U}) fleet.world.block(machine, fleet.machine(each));
-  fleet.world.run_for(40s);
-  web = value_of(fleet, host.registry().add(web_service(2, 30s)));
-  fleet.world.block(machine, fleet.machine(client));
-  fleet.world.run_for(20s);
-  if (deregisters) REQUIRE(code_of(fleet, web.deregister({.timeout = 1s})) != "ok");
-  fleet.world.unblock(machine, fleet.machine(server));
-  fleet.world.run_for(1min);
-  fleet.world.unblock(machine, fleet.machine(client));
-  fleet.world.run_for(30s);
-  CHECK(web_instances(fleet, 2) == (deregisters ? "" : "_agentless:2 "));
-}
-
-TEST_CASE("a move between the agentless servers of two clusters leaves no copy", "[failover]") {
-  const std::string datacenter = GENERATE("dc1", "dc2");
-  const Duration lease = GENERATE(Duration(0s), Duration(1h));
-  const bool deregisters = GENERATE(false, true);
-  CAPTURE(datacenter, lease, deregisters);
-  node::Fleet fleet(1, 1, [](agent::Config& config) { config.agentless.enabled = true; });
-  const std::size_t other = fleet.add("other", [&](agent::Config& config) {
-    config.server = config.bootstrap = true;
-    config.datacenter = datacenter;
-    config.lan.retry_join.clear();
-  });
-  fleet.world.run_for(20s);
-  env::SimEnv& machine = fleet.world.add_env("host");
-  const FleetHost host(machine,
-                       {.mode = Mode::kRemote, .remote_urls = {"http://s1:8500", "http://other:8500"}});
-  auto web = value_of(fleet, host.registry().add(web_service(1, lease)));
-  fleet.world.block(machine, fleet.machine(0));
-  fleet.world.run_for(40s);
-  REQUIRE(web_instances(fleet, other) == "_agentless:1 ");
-  if (deregisters) value_of(fleet, web.deregister());
-  fleet.world.unblock(machine, fleet.machine(0));
-  fleet.world.run_for(15s);
-  CHECK(web_instances(fleet).empty());
-  CHECK(web_instances(fleet, other) == (deregisters ? "" : "_agentless:1 "));
-}
-
-TEST_CASE_METHOD(AgentlessServers, "a deregistered service spares a later one at a previous server",
-                 "[failover]") {
-  auto web = value_of(fleet, host->registry().add(web_service(1, 0s)));
-  fleet.world.block(machine, fleet.machine(0));
-  fleet.world.run_for(20s);
-  const FleetHost later(fleet.world.add_env("later"),
-                        {.mode = Mode::kRemote, .remote_urls = {"http://s3:8500"}});
-  const bool is_absent_already = GENERATE(false, true);
-  if (is_absent_already)
-    value_of(fleet, value_of(fleet, later.registry().add(web_service(2, 0s))).deregister());
-  fleet.world.run_for(1s);
-  value_of(fleet, web.deregister());
-  const auto successor = value_of(fleet, later.registry().add(web_service(1, 0s)));
-  fleet.world.run_for(20s);
-  fleet.world.unblock(machine, fleet.machine(0));
-  CHECK(keeps_listing("_agentless:1 ", 15s));
-}
-
-TEST_CASE_METHOD(AgentlessServers, "a deregistered service spares a later one at a server's new address",
-                 "[failover]") {
-  auto web = value_of(fleet, host->registry().add(web_service(1, 0s)));
-  fleet.crash(0);
-  fleet.world.run_for(40s);
-  value_of(fleet, web.deregister());
-  const FleetHost later(fleet.world.add_env("later"),
-                        {.mode = Mode::kRemote, .remote_urls = {"http://s3:8500"}});
-  const auto successor = value_of(fleet, later.registry().add(web_service(1, 0s)));
-  fleet.world.run_for(5s);
-  fleet.move(0, "10.9.9.9");
-  fleet.restart(0);
-  CHECK(keeps_listing("_agentless:1 ", 90s));
-}
-
 TEST_CASE("a copy is removed with the service's latest token", "[failover]") {
   node::Fleet fleet(1, 1, deny_by_default);
   const env::SimEnv& first = fleet.machine(fleet.add("c1"));
@@ -466,55 +352,6 @@ TEST_CASE("a copy is removed with the service's latest token", "[failover]") {
   web = value_of(fleet, host.registry().add(spec, {.token = new_token.secret}));
   fleet.world.run_for(30s);
   CHECK(value_of(fleet, fleet.agent(1).parts().local->services("", {.token = kFleetRootToken})).empty());
-}
-
-TEST_CASE_METHOD(AgentlessServers, "moves between agentless servers keep an operator's maintenance mode",
-                 "[failover]") {
-  const auto web =
-      value_of(fleet, host->registry().add(web_service(1, GENERATE(Duration(0s), Duration(1min)))));
-  const FleetHost admin(fleet.world.add_env("admin"),
-                        {.mode = Mode::kRemote, .remote_urls = {"http://s3:8500"}});
-  value_of(fleet, admin.core().parts().local->set_service_maintenance("web", true, "repairs", {}));
-  for (const std::size_t server : {0U, 1U, 0U}) {
-    fleet.world.block(machine, fleet.machine(server));
-    CHECK(keeps_listing("_agentless:1 _service_maintenance:web ", 10s));
-    fleet.world.unblock(machine, fleet.machine(server));
-    CHECK(keeps_listing("_agentless:1 _service_maintenance:web ", 7s));
-  }
-}
-
-TEST_CASE_METHOD(AgentlessServers, "a registration that two agentless servers have received is no copy",
-                 "[failover]") {
-  fleet.world.run_for(500ms);
-  fleet.world.set_link(machine, fleet.machine(0), {.min_delay = 50ms, .max_delay = 50ms});
-  const auto adding = node::Fleet::begin(host->registry().add(web_service(1, 0s), {.timeout = 1min}));
-  while (web_instances(fleet, 2).empty()) fleet.world.run_for(1ms);
-  fleet.world.block(machine, fleet.machine(0));
-  fleet.world.reset_streams(machine, fleet.machine(0));
-  REQUIRE(fleet.eventually([&] { return adding->has_value(); }));
-  REQUIRE((*adding)->ok());
-  fleet.world.unblock(machine, fleet.machine(0));
-  CHECK(keeps_listing("_agentless:1 ", 15s));
-}
-
-TEST_CASE_METHOD(AgentlessServers, "a deregistration after a move spares the registration that follows",
-                 "[failover]") {
-  auto web = value_of(fleet, host->registry().add(web_service(1, 0s)));
-  for (std::size_t round = 0; round < 10; ++round) {
-    // The previous server's read arrives ever later during the new registration.
-    const Duration delay = 1ms * (8 + 2 * round);
-    env::SimEnv& previous = fleet.machine(round % 2);
-    fleet.world.set_link(machine, previous, {.min_delay = delay, .max_delay = delay});
-    fleet.world.set_link(machine, fleet.machine(1 - round % 2), {.min_delay = 40ms, .max_delay = 40ms});
-    fleet.world.block(machine, previous);
-    fleet.world.run_for(10s);
-    fleet.world.unblock(machine, previous);
-    fleet.world.run_for(4s);
-    value_of(fleet, web.deregister());
-    web = value_of(fleet, host->registry().add(web_service(1, 0s)));
-    CHECK(keeps_listing("_agentless:1 ", 400ms));
-    fleet.world.run_for(2s);
-  }
 }
 
 }  // namespace

@@ -3,10 +3,27 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "tests/unit/sdk/api/fleet_host.h"
 
 namespace discovery::api {
+
+/// Remote mode with the agents on these hosts.
+inline AgentOptions at_agents(const std::vector<std::string>& hosts) {
+  AgentOptions options{.mode = Mode::kRemote};
+  for (const std::string& host : hosts) options.remote_urls.push_back("http://" + host + ":8500");
+  return options;
+}
+
+/// The definition of web_service() without a lease, as an agent gets it.
+inline model::ServiceSpec web_request(std::uint16_t port) {
+  model::ServiceSpec spec;
+  spec.service.name = "web";
+  spec.service.address = "192.0.2.1";
+  spec.service.port = port;
+  return spec;
+}
 
 inline ServiceSpec web_service(std::uint16_t port, Duration lease) {
   return {.name = "web", .id = "web", .address = "192.0.2.1", .port = port, .lease = lease};

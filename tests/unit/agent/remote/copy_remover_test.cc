@@ -1,5 +1,7 @@
 // The copies of a registration that moves between agents leave behind.
 
+#include "lib/agent/remote/copy_remover.h"
+
 #include <algorithm>
 #include <memory>
 #include <string>
@@ -7,7 +9,6 @@
 
 #include <catch2/catch.hpp>
 
-#include "lib/agent/remote/copy_remover.h"
 #include "lib/agent/remote/link.h"
 #include "lib/agent/remote/remote_agent.h"
 #include "tests/unit/agent/remote/odd_world.h"
@@ -370,6 +371,24 @@ TEST_CASE("a registration whose response is lost is removed after a move") {
   it.simulation.unblock(it.client, it.machine);
   it.simulation.run_for(15s);
   CHECK(it.counts() == "0 1");
+}
+
+TEST_CASE_METHOD(OddWorld, "an agent that never shows a service is not flooded after a move") {
+  answer = [](const std::string& head) { return Script{http(head.starts_with("PUT") ? 200 : 404, "")}; };
+  env::SimEnv& first = world.add_env("first");
+  const auto listener = std::move(*first.listen({first.address(), 8500}, {}));
+  serve(*listener);
+  const auto moving = testing::connect(client, {.urls = {"http://first:8500", "http://server:8500"}});
+  RemoteAgent agent(client, *moving);
+  model::ServiceSpec spec;
+  spec.service.name = "web";
+  agent.register_service(spec, {}).then([](const Result<Unit>&) {});
+  world.run_for(5s);
+  REQUIRE(count("/service/register") == 1);
+  world.block(client, first);
+  world.run_for(20s);
+  CHECK(count("/service/register") > 1);
+  CHECK(count("/service/register") < 10);
 }
 
 /// CopyRemover alone, with scripted agents at every loopback address.
