@@ -20,12 +20,11 @@ std::pair<CopyLedger::Copy&, bool> CopyLedger::record(const AgentAddress& agent,
   return {copy, is_new};
 }
 
-void CopyLedger::note_attempt(const AgentAddress& agent, const std::string& id, const Claim& claim,
-                              bool is_answered) {
+void CopyLedger::note_attempt(const AgentAddress& agent, const std::string& id, const Claim& claim) {
   if (!is_enabled_) return;
-  Attempt attempt{agent, id, claim.endpoint, !claim.notes.empty(), is_answered, clock_.monotonic()};
+  Attempt attempt{agent, id, claim.endpoint, !claim.notes.empty(), clock_.monotonic()};
   const auto key = [](const Attempt& each) {
-    return std::tie(each.agent, each.id, each.endpoint, each.has_lease, each.is_answered);
+    return std::tie(each.agent, each.id, each.endpoint, each.has_lease);
   };
   std::erase_if(attempts_, [&](const Attempt& earlier) { return key(earlier) == key(attempt); });
   if (attempts_.size() == kMaxAttempts) attempts_.pop_front();
@@ -36,7 +35,6 @@ void CopyLedger::adopt_attempts(const std::string& id, const std::string& token)
   for (const Attempt& attempt : attempts_) {
     if (attempt.id != id) continue;
     Copy& copy = record(attempt.agent, id, token, attempt.endpoint, attempt.ended).first;
-    if (!attempt.is_answered) copy.late_until = attempt.ended + kLateWindow;
     if (attempt.has_lease) continue;
     copy.may_lack_lease = true;
     for_each_copy(id, [](const AgentAddress&, Copy& each) { each.gone_from.clear(); });
@@ -48,8 +46,8 @@ void CopyLedger::note_accepted(const AgentAddress& agent, const std::string& id,
                                const Claim& claim) {
   for_each_copy(id, [&](const AgentAddress& holder, Copy& copy) {
     copy.token = token;
-    copy.is_accepted_last = holder == agent;
-    if (holder != agent || claim.notes.empty() || may_still_arrive(agent, id)) return;
+    copy.is_current = false;
+    if (holder != agent || claim.notes.empty()) return;
     copy.may_lack_lease = false;
     if (copy.site) note_gone_from(*copy.site, id);
   });
@@ -61,8 +59,7 @@ void CopyLedger::note_read(const AgentAddress& agent, const std::string& id, con
   const auto [copy, is_new] = record(agent, id, token, claim.endpoint, clock_.monotonic());
   copy.was_found |= is_new;
   copy.site = seen.site;
-  copy.may_lack_lease = seen.lease_status.empty() || claim.notes.empty() ||
-                        (copy.may_lack_lease && may_still_arrive(agent, id));
+  copy.may_lack_lease = seen.lease_status.empty() || claim.notes.empty();
   if (!copy.may_lack_lease) note_gone_from(seen.site, id);
 }
 
@@ -73,20 +70,29 @@ bool CopyLedger::recognize(const AgentAddress& agent, const std::string& id, con
   return true;
 }
 
+void CopyLedger::note_current(const AgentAddress& agent, const std::string& id) {
+  agents_.at(agent).at(id).is_current = true;
+}
+
 void CopyLedger::note_absent(const AgentAddress& agent, const std::string& id, const ObservedService& seen) {
   // It may have been sent to another server of the datacenter, and only a read there can show that.
   const bool may_be_own =
       seen.owner != Owner::kNobody && seen.lease_status.empty() && has_used(id, seen.endpoint);
   if (!may_be_own) note_gone_from(seen.site, id);
-  note_removed(agent, id);
+  erase(agent, id);
 }
 
 void CopyLedger::note_removed(const AgentAddress& agent, const std::string& id) {
   const Copy* const known = find(agent, id);
-  if (known == nullptr) return;
-  if (known->site) note_gone_from(*known->site, id);
-  agents_.at(agent).erase(id);
-  if (agents_.at(agent).empty()) forget(agent);
+  if (known != nullptr && known->site) note_gone_from(*known->site, id);
+  erase(agent, id);
+}
+
+void CopyLedger::erase(const AgentAddress& agent, const std::string& id) {
+  const auto found = agents_.find(agent);
+  if (found == agents_.end()) return;
+  found->second.erase(id);
+  if (found->second.empty()) agents_.erase(found);
 }
 
 void CopyLedger::note_gone_from(const Site& site, const std::string& id) {
@@ -100,7 +106,6 @@ void CopyLedger::note_new_address(const AgentAddress& from, const AgentAddress& 
       const auto [copy, is_new] = record(to, id, original.token, endpoint, clock_.monotonic());
       if (is_new) copy.gone_from = original.gone_from;
       copy.may_lack_lease |= original.may_lack_lease;
-      copy.is_accepted_last |= original.is_accepted_last;
     }
   }
 }
@@ -120,16 +125,6 @@ const CopyLedger::Copy* CopyLedger::find(const AgentAddress& agent, const std::s
 bool CopyLedger::was_read(const AgentAddress& agent, const std::string& id) const {
   const Copy* const copy = find(agent, id);
   return copy != nullptr && copy->site;
-}
-
-bool CopyLedger::has_several(const std::string& id) const {
-  return std::ranges::count_if(agents_, [&](const auto& each) { return each.second.contains(id); }) > 1;
-}
-
-bool CopyLedger::may_still_arrive(const AgentAddress& agent, const std::string& id) const {
-  const Copy* const copy = find(agent, id);
-  return copy != nullptr && clock_.monotonic() < copy->late_until &&
-         !(copy->site && copy->site->is_agentless());
 }
 
 bool CopyLedger::has_used(const std::string& id, const model::ServiceAddress& endpoint) const {
@@ -153,16 +148,6 @@ bool CopyLedger::is_shared(const AgentAddress& first, const AgentAddress& second
   if (one == nullptr || other == nullptr || !one->site || one->site != other->site) return false;
   // Equal node names are not enough, because the agents may be in different clusters.
   return one->site->is_agentless() || (!one->site->node.empty() && (one->was_found || other->was_found));
-}
-
-bool CopyLedger::is_superseded(const AgentAddress& agent, const std::string& id) const {
-  const Copy* const copy = find(agent, id);
-  if (copy == nullptr || copy->is_accepted_last) return false;
-  return any_copy(id, [&](const AgentAddress& holder, const Copy& later) {
-    // Without checks, the two may be one registration although their sites do not show it.
-    return later.is_accepted_last && later.site && !is_shared(agent, holder, id) &&
-           !(later.was_found && later.site == copy->site);
-  });
 }
 
 void CopyLedger::for_each_copy(const std::string& id,

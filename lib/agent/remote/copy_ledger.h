@@ -1,6 +1,5 @@
 #pragma once
 
-#include <chrono>
 #include <cstddef>
 #include <deque>
 #include <functional>
@@ -23,20 +22,16 @@ class CopyLedger {
  public:
   /// Beyond this number, the oldest attempt is forgotten.
   static constexpr std::size_t kMaxAttempts = 1024;
-  /// How long a registration without a response may still reach its agent. TCP retransmits the data of a
-  /// closed connection.
-  static constexpr Duration kLateWindow = std::chrono::minutes(1);
 
   struct Copy {
     std::string token{};                             ///< empty: the default token
     std::vector<model::ServiceAddress> endpoints{};  ///< of the definitions that it may have
     bool may_lack_lease = false;
-    bool is_accepted_last = false;  ///< its agent has accepted the latest registration
-    std::optional<Site> site{};     ///< unset until a read has shown the copy
-    bool was_found = false;         ///< by a read, although no registration had been sent to that address
+    std::optional<Site> site{};  ///< unset until a read has shown the copy
+    bool was_found = false;      ///< by a read, although no registration had been sent to that address
     /// Datacenters whose agentless servers have shown that they have no such copy without a lease.
     std::set<std::string> gone_from{};
-    Duration late_until{};  ///< see kLateWindow
+    bool is_current = false;  ///< a read has found it up to date since the latest registration
   };
   using Copies = std::map<std::string, Copy>;  ///< by service ID
 
@@ -49,7 +44,7 @@ class CopyLedger {
   /// \name Registrations
   /// @{
   /// The agent may have received one. It does not count as a copy before adopt_attempts().
-  void note_attempt(const AgentAddress& agent, const std::string& id, const Claim& claim, bool is_answered);
+  void note_attempt(const AgentAddress& agent, const std::string& id, const Claim& claim);
   void adopt_attempts(const std::string& id, const std::string& token);
   /// The agent has accepted one, so its token replaces those of all copies.
   void note_accepted(const AgentAddress& agent, const std::string& id, const std::string& token,
@@ -61,6 +56,7 @@ class CopyLedger {
                  const Claim& claim, const ObservedService& seen);
   /// Whether a read with an empty claim shows this process's copy. If so, the copy counts as read.
   bool recognize(const AgentAddress& agent, const std::string& id, const ObservedService& seen);
+  void note_current(const AgentAddress& agent, const std::string& id);
   /// A read has shown no registration of this process's.
   void note_absent(const AgentAddress& agent, const std::string& id, const ObservedService& seen);
   void note_removed(const AgentAddress& agent, const std::string& id);
@@ -72,17 +68,13 @@ class CopyLedger {
   /// Null if the agent has none.
   const Copy* find(const AgentAddress& agent, const std::string& id) const;
   bool was_read(const AgentAddress& agent, const std::string& id) const;
-  /// Whether a registration without a response may yet reach an ordinary agent. An agentless server drops a
-  /// write whose caller has left.
-  bool may_still_arrive(const AgentAddress& agent, const std::string& id) const;
-  bool has_several(const std::string& id) const;
+  /// At any agent, because several may show one registration.
+  bool has_used(const std::string& id, const model::ServiceAddress& endpoint) const;
   /// Whether a registration without a lease, which names no process, matches one that this process has sent.
   bool matches_own(const AgentAddress& agent, const std::string& id, const ObservedService& seen) const;
   /// Whether both show one and the same registration, as the agentless servers of a datacenter and the
   /// addresses of one agent do. False unless reads have shown their sites.
   bool is_shared(const AgentAddress& first, const AgentAddress& second, const std::string& id) const;
-  /// Whether another agent is known to have a separate and later copy.
-  bool is_superseded(const AgentAddress& agent, const std::string& id) const;
 
  private:
   struct Attempt {
@@ -90,15 +82,13 @@ class CopyLedger {
     std::string id;
     model::ServiceAddress endpoint;
     bool has_lease = false;
-    bool is_answered = false;
     Duration ended{};
   };
 
   /// The copy, and whether it is new.
   std::pair<Copy&, bool> record(const AgentAddress& agent, const std::string& id, const std::string& token,
                                 const model::ServiceAddress& endpoint, Duration valid_at);
-  /// At any agent, because several may show one registration.
-  bool has_used(const std::string& id, const model::ServiceAddress& endpoint) const;
+  void erase(const AgentAddress& agent, const std::string& id);
   void note_gone_from(const Site& site, const std::string& id);
   void for_each_copy(const std::string& id, const std::function<void(const AgentAddress&, Copy&)>& change);
   bool any_copy(const std::string& id,

@@ -9,12 +9,10 @@
 
 namespace discovery::remote {
 
-CopyRemover::CopyRemover(Link& link, std::string process, std::function<Intent(const std::string&)> intent,
-                         std::function<void(const std::string&)> verify)
+CopyRemover::CopyRemover(Link& link, std::string process, Services services)
     : link_(link),
       process_(std::move(process)),
-      intent_(std::move(intent)),
-      verify_(std::move(verify)),
+      services_(std::move(services)),
       ledger_(link.connections().has_alternatives(), link.env().clock(),
               std::bind_front(&CopyRemover::track, this)),
       dialer_(link.env()) {}
@@ -29,12 +27,11 @@ void CopyRemover::track(const AgentAddress& agent, Duration valid_at) {
 }
 
 bool CopyRemover::is_leftover(const AgentAddress& agent, const std::string& id) const {
-  const Intent intent = intent_(id);
+  const Intent intent = services_.intent(id);
   if (intent == Intent::kGone) return true;
   if (intent == Intent::kMoving || agent == in_use() || ledger_.is_shared(agent, in_use(), id)) return false;
-  if (intent == Intent::kAtLatestAgent) return ledger_.is_superseded(agent, id);
-  // Only a read shows whether the registration is shared.
-  return intent == Intent::kWithdrawing || (link_.up() && ledger_.was_read(in_use(), id));
+  if (intent == Intent::kWhereItIs) return !ledger_.find(agent, id)->is_current;
+  return intent == Intent::kWithdrawing || (link_.up() && ledger_.find(in_use(), id) != nullptr);
 }
 
 void CopyRemover::remove_everywhere(const std::string& id) {
@@ -122,20 +119,26 @@ void CopyRemover::on_read(const AgentAddress& agent, const std::string& id, cons
   if (!seen.ok()) return on_failed(agent, id, seen.status());
   const bool is_own = ledger_.recognize(agent, id, *seen);
   if (!is_leftover(agent, id)) return remove_next(agent, id);
-  if (is_own)
+  const Intent intent = services_.intent(id);
+  if (!is_own) {
+    ledger_.note_absent(agent, id, *seen);
+  } else if (intent == Intent::kWhereItIs && !services_.is_outdated(id, *seen)) {
+    ledger_.note_current(agent, id);
+  } else if (intent == Intent::kAtAgentInUse && !ledger_.was_read(in_use(), id)) {
+    services_.verify(id);  // the next pass knows whether the registration is shared
+  } else {
     return send(agent, copy->token, deregister_request(true, id),
                 std::bind_front(&CopyRemover::on_removed, this, agent, id));
-  if (seen->site.is_agentless() || !ledger_.may_still_arrive(agent, id))
-    ledger_.note_absent(agent, id, *seen);
+  }
   remove_next(agent, id);
 }
 
 void CopyRemover::on_removed(const AgentAddress& agent, const std::string& id, const Ending& ending) {
   const Status status = change_result(ending);
   // Both addresses may lead to one agent after all, so the removed copy may have been the only one.
-  if (status.ok() || status.code() == Code::kUnknownOutcome) verify_(id);
+  if (status.ok() || status.code() == Code::kUnknownOutcome) services_.verify(id);
   if (!status.ok() && status.code() != Code::kNotFound) return on_failed(agent, id, status);
-  if (!ledger_.may_still_arrive(agent, id)) ledger_.note_removed(agent, id);
+  ledger_.note_removed(agent, id);
   remove_next(agent, id);
 }
 

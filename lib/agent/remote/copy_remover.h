@@ -34,16 +34,24 @@ class CopyRemover {
 
   /// Where a service should be.
   enum class Intent : std::uint8_t {
-    kAtAgentInUse,   ///< which has its current definition
-    kMoving,         ///< the agent in use may not have that yet, so every copy stays
-    kAtLatestAgent,  ///< which is no longer in use
-    kWithdrawing,    ///< nowhere; a ServiceReconciler is responsible for the agent in use
-    kGone,           ///< nowhere
+    kAtAgentInUse,  ///< which has its current definition
+    kMoving,        ///< the agent in use may not have that yet, so every copy stays
+    kWhereItIs,     ///< the agent in use cannot take it, so only outdated copies go
+    kWithdrawing,   ///< nowhere; a ServiceReconciler is responsible for the agent in use
+    kGone,          ///< nowhere
   };
 
-  /// `process` is as in Claim. `verify` has a service compared with the agent in use.
-  CopyRemover(Link& link, std::string process, std::function<Intent(const std::string&)> intent,
-              std::function<void(const std::string&)> verify);
+  /// What the remover needs of the services, by their IDs.
+  struct Services {
+    std::function<Intent(const std::string&)> intent;
+    /// Has the service compared with the agent in use.
+    std::function<void(const std::string&)> verify;
+    /// Whether a copy has missed a change. Only for Intent::kWhereItIs.
+    std::function<bool(const std::string&, const ObservedService&)> is_outdated;
+  };
+
+  /// `process` is as in Claim.
+  CopyRemover(Link& link, std::string process, Services services);
 
   CopyLedger& ledger() noexcept { return ledger_; }
   /// Removes a deregistered service from the other agents now, except those that have failed to respond.
@@ -86,8 +94,7 @@ class CopyRemover {
 
   Link& link_;
   const std::string process_;
-  const std::function<Intent(const std::string&)> intent_;
-  const std::function<void(const std::string&)> verify_;
+  const Services services_;
   CopyLedger ledger_;
   health::Dialer dialer_;
   std::map<AgentAddress, Holder> holders_;

@@ -29,6 +29,7 @@ class DesiredService {
   /// Every check has an ID.
   const model::ServiceSpec& spec() const noexcept { return spec_; }
   bool has_ttl_check(const std::string& check) const { return reports_.contains(check); }
+  bool is_in_maintenance() const noexcept { return maintenance_.has_value(); }
   /// 0: none.
   Duration lease() const;
 

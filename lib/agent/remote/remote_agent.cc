@@ -50,10 +50,16 @@ class RemoteAgent::Impl final : public std::enable_shared_from_this<Impl>, priva
   explicit Impl(Link& link)
       : link_(link),
         process_(std::to_string(link.env().random().next())),
-        remover_(link, process_, std::bind_front(&Impl::intent, this),
-                 [this](const std::string& id) {
-                   if (services_.contains(id)) services_.at(id).verify();
-                 }),
+        remover_(link, process_,
+                 {.intent = std::bind_front(&Impl::intent, this),
+                  .verify =
+                      [this](const std::string& id) {
+                        if (services_.contains(id)) services_.at(id).verify();
+                      },
+                  .is_outdated =
+                      [this](const std::string& id, const ObservedService& seen) {
+                        return services_.at(id).is_outdated(seen);
+                      }}),
         delayed_(link.env()),
         self_timer_(link.env().make_timer()) {}
   ~Impl() override { link_.forget(*this); }

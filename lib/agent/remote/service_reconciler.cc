@@ -58,11 +58,10 @@ void ServiceReconciler::add(model::ServiceSpec spec, const Call& call, Done done
 
 void ServiceReconciler::on_added(model::ServiceSpec spec, const std::string& token, const Status& status) {
   is_adding_ = false;
-  may_confirm_ = true;
   note_registration(status, token, claim_of(spec, claim_.process));
   if (!status.ok() && status.code() != Code::kUnknownOutcome) return;
   successor_.reset();
-  if (!status.ok()) undo_until_ = now() + CopyLedger::kLateWindow;
+  undo_again_ |= !status.ok();
   if (!status.ok() && desired_) return desired_->undo(spec);
   claim_ = claim_of(spec, claim_.process);
   token_ = token;
@@ -80,25 +79,26 @@ void ServiceReconciler::note_registration(const Status& status, const std::strin
   if (sent_to_.empty()) return;
   const bool is_refused = !status.ok() && status.code() != Code::kUnknownOutcome;
   for (std::size_t i = 0; i < sent_to_.size() - (is_refused ? 1 : 0); ++i)
-    copies_.note_attempt(sent_to_[i], id_, claim, status.ok() && i + 1 == sent_to_.size());
+    copies_.note_attempt(sent_to_[i], id_, claim);
   // Without a lease, a copy cannot be told from another process's, which a failed call must leave alone.
   if (!status.ok() && claim.notes.empty() && !desired_) return;
   copies_.adopt_attempts(id_, token);
-  if (status.ok()) {
-    home_ = sent_to_.back();
-    copies_.note_accepted(home_, id_, token, claim);
-  }
-  // The other copies stay until a read has shown that they are separate from this one.
-  if (!copies_.was_read(home_, id_) && copies_.has_several(id_))
-    needs_read_ |= std::exchange(may_confirm_, false);
+  if (!status.ok()) return;
+  home_ = sent_to_.back();
+  copies_.note_accepted(home_, id_, token, claim);
 }
 
 CopyRemover::Intent ServiceReconciler::intent() const {
   using enum CopyRemover::Intent;
   if (is_adding_) return kMoving;
-  if (desired_ && keeps_copy_ && is_displaced()) return kAtLatestAgent;
+  if (desired_ && keeps_copy_ && is_displaced()) return kWhereItIs;
   if (!desired_ || owner_ == Owner::kSuccessor) return kWithdrawing;
   return home_ == link_.connections().current() ? kAtAgentInUse : kMoving;
+}
+
+bool ServiceReconciler::is_outdated(const ObservedService& copy) const {
+  return copy.endpoint != claim_.endpoint ||
+         (desired_->is_in_maintenance() && !copy.checks.contains(desired_->maintenance_check()));
 }
 
 void ServiceReconciler::set_maintenance(std::optional<std::string> reason, const Call& call, Done done) {
@@ -192,7 +192,7 @@ void ServiceReconciler::on_default_token_changed() {
 }
 
 void ServiceReconciler::on_up() {
-  needs_read_ = may_confirm_ = true;
+  needs_read_ = true;
   // A failed request makes the link check the agent too, which must not cut the backoff short.
   if (std::exchange(was_down_, false) || !retry_.is_failing()) advance();
 }
@@ -224,9 +224,8 @@ void ServiceReconciler::reconcile() {
   step_began_ = now();
   const Call patient{.token = token_, .timeout = kStepTimeout};
   if (recheck_at_ && now() >= *recheck_at_) {
-    if (undo_until_ && desired_) desired_->register_again();
-    if (undo_until_ && now() >= *undo_until_) undo_until_.reset();
-    recheck_at_ = undo_until_;
+    recheck_at_.reset();
+    if (std::exchange(undo_again_, false) && desired_) desired_->register_again();
     needs_read_ = true;
     if (!desired_ && !removing_since_ && !claim_.notes.empty()) removing_since_ = now();
   }
@@ -284,13 +283,12 @@ void ServiceReconciler::on_read(ObservedService seen) {
   successor_ = owner_ == Owner::kSuccessor ? std::optional(Successor{agent, seen.endpoint}) : std::nullopt;
   owner_ == Owner::kSelf ? copies_.note_read(agent, id_, token_, claim_, seen)
                          : copies_.note_absent(agent, id_, seen);
-  may_confirm_ |= owner_ == Owner::kSelf;
   if (!desired_) return;
   if (changed && owner_ == Owner::kSuccessor) log_successor(seen);
   if (changed && owner_ == Owner::kNobody) log(Level::kInfo, "the agent has lost it; registering it again");
   // No renewal would notice that the ID is free again.
-  if (is_displaced() && !keeps_copy_ && claim_.notes.empty())
-    recheck_at_ = std::min(recheck_at_.value_or(Duration::max()), now() + kStepTimeout);
+  if (is_displaced() && !keeps_copy_ && claim_.notes.empty() && !recheck_at_)
+    recheck_at_ = now() + kStepTimeout;
   if (owner_ == Owner::kSelf && agent != home_) {
     if (!is_same_registration(agent, seen)) {
       seen.owner = Owner::kPredecessor;  // a copy from before a move, which has missed all later changes
@@ -306,7 +304,7 @@ void ServiceReconciler::on_read(ObservedService seen) {
 /// Whether `agent` shows the registration that `home_` has, rather than a copy of it.
 bool ServiceReconciler::is_same_registration(const AgentAddress& agent, const ObservedService& seen) const {
   if (copies_.was_read(home_, id_) ? copies_.is_shared(agent, home_, id_)
-                                   : seen.site.is_agentless() && seen.endpoint == claim_.endpoint)
+                                   : seen.site.is_agentless() && copies_.has_used(id_, seen.endpoint))
     return true;
   // If it may be the same agent at a new address, a replacement must not end an operator's maintenance mode.
   const CopyLedger::Copy* const copy = copies_.find(agent, id_);

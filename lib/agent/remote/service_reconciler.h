@@ -58,6 +58,8 @@ class ServiceReconciler final : private Link::Observer {
   /// stay at its agent when a later move finds the ID taken.
   void release() { keeps_copy_ = !is_displaced(); }
   CopyRemover::Intent intent() const;
+  /// Whether a copy shows another address or port, or lacks maintenance mode. REQUIRES: desired().
+  bool is_outdated(const ObservedService& copy) const;
   bool is_removing() const noexcept { return removing_since_.has_value(); }
   /// Compares with the agent's state now.
   void verify();
@@ -123,10 +125,7 @@ class ServiceReconciler final : private Link::Observer {
   std::optional<Successor> successor_;  ///< by the latest read
   Duration step_began_{};
   bool keeps_copy_ = false;  ///< see release()
-  /// Until then an add() of unknown outcome may still arrive, so each recheck registers the service again.
-  std::optional<Duration> undo_until_;
-  /// Whether a read may follow the next registration. Only once, because an agent may never show the service.
-  bool may_confirm_ = true;
+  bool undo_again_ = false;  ///< at `recheck_at_`
   bool needs_read_ = false;
   bool busy_ = false;
   bool is_adding_ = false;

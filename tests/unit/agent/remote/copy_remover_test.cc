@@ -395,7 +395,7 @@ TEST_CASE_METHOD(OddWorld, "an agent that never shows a service is not flooded a
 struct ScriptedCopies : OddWorld {
   ScriptedCopies() { serve(*loopback); }
   void note_sent(const std::string& address, const std::string& id) {
-    copies.ledger().note_attempt({0, address}, id, {}, true);
+    copies.ledger().note_attempt({0, address}, id, {});
     copies.ledger().adopt_attempts(id, {});
   }
 
@@ -403,7 +403,8 @@ struct ScriptedCopies : OddWorld {
   const Options options{.urls = {"http://localhost:8500"}};
   Link link{client, options, {*parse_server_url(options.urls.front())}, nullptr};
   CopyRemover::Intent intent = CopyRemover::Intent::kGone;
-  CopyRemover copies{link, "1", [this](const std::string&) { return intent; }, [](const std::string&) {}};
+  CopyRemover copies{
+      link, "1", {[this](const std::string&) { return intent; }, [](const std::string&) {}, {}}};
 };
 
 TEST_CASE_METHOD(ScriptedCopies, "only the latest agents are remembered") {
@@ -422,7 +423,7 @@ TEST_CASE_METHOD(ScriptedCopies, "only the latest attempts are remembered") {
   CopyLedger& ledger = copies.ledger();
   const AgentAddress agent{0, "127.0.0.1"};
   for (std::size_t id = 0; id <= CopyLedger::kMaxAttempts; ++id) {
-    for (int retry = 0; retry < 3; ++retry) ledger.note_attempt(agent, std::to_string(id), {}, false);
+    for (int retry = 0; retry < 3; ++retry) ledger.note_attempt(agent, std::to_string(id), {});
   }
   CHECK(ledger.at(agent).empty());
   for (const char* id : {"0", "1"}) ledger.adopt_attempts(id, {});

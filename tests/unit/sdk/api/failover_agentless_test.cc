@@ -87,6 +87,31 @@ TEST_CASE("a move back to agentless servers recognizes the copy from before the 
   CHECK(web_instances(fleet, 2) == (deregisters ? "" : "_agentless:2 "));
 }
 
+TEST_CASE("a read at one agentless server does not disown the copy that another has received", "[failover]") {
+  node::Fleet fleet(1, 3, [](agent::Config& config) { config.agentless.enabled = config.server; });
+  const std::size_t client = fleet.add("c1");
+  fleet.world.run_for(30s);
+  env::SimEnv& machine = fleet.world.add_env("host");
+  const FleetHost host(machine, at_agents({"s1", "s2", "c1"}));
+  const auto cut_off = [&](std::size_t agent) {
+    fleet.world.block(machine, fleet.machine(agent));
+    fleet.world.reset_streams(machine, fleet.machine(agent));
+    fleet.world.run_for(40s);
+  };
+  auto web = value_of(fleet, host.registry().add(web_service(1, 30s)));
+  fleet.world.run_for(15s);
+  cut_off(0);
+  value_of(fleet, web.deregister());
+  web = value_of(fleet, host.registry().add(web_service(2, 0s)));
+  cut_off(1);
+  web = value_of(fleet, host.registry().add(web_service(3, 30s)));
+  fleet.world.unblock(machine, fleet.machine(0));
+  cut_off(client);
+  for (const std::size_t each : {client, std::size_t{1}}) fleet.world.unblock(machine, fleet.machine(each));
+  fleet.world.run_for(30s);
+  CHECK(web_instances(fleet, 2) == "_agentless:3 ");
+}
+
 TEST_CASE("a move between the agentless servers of two datacenters leaves no copy", "[failover]") {
   const Duration lease = GENERATE(Duration(0s), Duration(1h));
   const bool deregisters = GENERATE(false, true);
@@ -221,6 +246,20 @@ TEST_CASE_METHOD(AgentlessServers,
   for (const std::size_t server : {0U, 1U}) fleet.restart(server);
   fleet.world.run_for(1min);
   CHECK(web_instances(fleet, 1) == "_agentless:1 _service_maintenance:web ");
+}
+
+TEST_CASE_METHOD(AgentlessServers, "a move that undoes a change of port keeps an operator's maintenance mode",
+                 "[failover]") {
+  const auto web = value_of(fleet, host->registry().add(web_service(1, 0s)));
+  fleet.world.set_link(machine, fleet.machine(0), {.min_delay = 200ms, .max_delay = 200ms});
+  const auto adding = node::Fleet::begin(host->registry().add(web_service(3, 0s), {.timeout = 1s}));
+  for (int i = 0; i < 900 && web_instances(fleet, 2) != "_agentless:3 "; ++i) fleet.world.run_for(1ms);
+  REQUIRE(web_instances(fleet, 2) == "_agentless:3 ");
+  fleet.world.block(machine, fleet.machine(0));
+  const FleetHost admin(fleet.world.add_env("admin"), at_agents({"s3"}));
+  value_of(fleet, admin.core().parts().local->set_service_maintenance("web", true, "repairs", {}));
+  fleet.world.run_for(1min);
+  CHECK(web_instances(fleet, 2) == "_agentless:1 _service_maintenance:web ");
 }
 
 TEST_CASE_METHOD(AgentlessServers, "a service that has gained a lease spares a successor without one",

@@ -89,6 +89,11 @@ class MovingService {
     for (const std::size_t agent : agents_) fleet_.world.unblock(machine_, fleet_.machine(agent));
   }
 
+  /// The library does not undo every registration that arrives late; see docs/developers/modes.md.
+  void drop_requests_under_way() {
+    for (const std::size_t agent : agents_) fleet_.world.reset_streams(machine_, fleet_.machine(agent));
+  }
+
   /// Repeats a call amid further faults, so that its outcome is known.
   void repeat(const std::string& what, const std::function<Status()>& attempt) {
     for (int failures = 0;; ++failures) {
@@ -109,6 +114,7 @@ class MovingService {
       if (below(2) == 0) spec.checks.push_back({.probe = TtlCheck{24h}, .initial = Health::kPassing});
       Result<Registration> added = result_of(fleet_, host_->registry().add(spec, {.timeout = 2s}));
       if (added.ok()) web_ = *std::move(added);
+      if (!added.ok()) drop_requests_under_way();
       return added.status();
     });
     is_registered_ = true;

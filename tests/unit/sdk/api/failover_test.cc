@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -151,21 +152,20 @@ TEST_CASE_METHOD(TwoClients, "a copy that has missed a change is removed althoug
   CHECK(web_instances(fleet) == "c2:2 ");
 }
 
-TEST_CASE_METHOD(TwoClients, "a released service that finds its ID taken keeps only its latest copy",
+TEST_CASE_METHOD(TwoClients, "a released service that finds its ID taken loses only outdated copies",
                  "[failover]") {
+  const std::string change = GENERATE("none", "port", "maintenance");
   const bool changes_address = GENERATE(false, true);
-  CAPTURE(changes_address);
+  CAPTURE(change, changes_address);
   fleet.add("c3");
-  host.emplace(machine, AgentOptions{.mode = Mode::kRemote,
-                                     .remote_urls = {"http://c1:8500", "http://c2:8500", "http://c3:8500"}});
-  const FleetHost other(fleet.world.add_env("other"),
-                        {.mode = Mode::kRemote, .remote_urls = {"http://c3:8500"}});
+  host.emplace(machine, at_agents({"c1", "c2", "c3"}));
+  const FleetHost other(fleet.world.add_env("other"), at_agents({"c3"}));
   fleet.world.run_for(10s);
   const auto neighbour = value_of(fleet, other.registry().add(web_service(3, 30s)));
   auto web = add(1, 0s);
-  const auto api = value_of(fleet, host->registry().add({.name = "api"}));
   cut_off(first, 40s);
-  web = add(2, 0s);
+  if (change == "port") web = add(2, 0s);
+  if (change == "maintenance") value_of(fleet, web.set_maintenance(true));
   web.release();
   cut_off(second, 40s);
   if (changes_address) {
@@ -174,9 +174,10 @@ TEST_CASE_METHOD(TwoClients, "a released service that finds its ID taken keeps o
     fleet.restart(second);
   }
   reconnect(first, 0s);
-  reconnect(second, 3min);
-  CHECK(web_instances(fleet) == "c2:2 c3:3 ");
-  CHECK(fleet.find(0, "api") == "c3 ");
+  reconnect(second, 2min);
+  std::map<std::string, std::string> expected{
+      {"none", "c1:1 c2:1 "}, {"port", "c2:2 "}, {"maintenance", "c2:1 _service_maintenance:web "}};
+  CHECK(web_instances(fleet) == expected[change] + "c3:3 ");
 }
 
 TEST_CASE_METHOD(TwoClients, "a replaced process recognizes its own registration after a restore",
@@ -207,34 +208,21 @@ TEST_CASE_METHOD(TwoClients, "the copy of a failed registration is removed after
   CHECK(web_instances(fleet) == "c2:1 ");
 }
 
-TEST_CASE_METHOD(TwoClients, "a registration that arrives late is undone", "[failover]") {
-  const bool moves = GENERATE(false, true);
-  const Duration delay = GENERATE(Duration(5s), Duration(25s));
-  CAPTURE(moves, delay);
-  const auto web = add(1, 0s);
-  moves ? cut_off(first, 0s) : fleet.world.pause(fleet.machine(first), 1500ms);
-  REQUIRE(code_of(fleet, host->registry().add(web_service(3, 0s), {.timeout = 1s})) == "unknown_outcome");
-  fleet.world.run_for(25s);
-  reconnect(first, delay);
-  const std::string expected = moves ? "c2:1 " : "c1:1 ";
-  REQUIRE(web_instances(fleet) == expected);
-  value_of(fleet, fleet.agent(first).parts().local->register_service(web_request(3), {}));
-  fleet.world.run_for(35s);
-  CHECK(web_instances(fleet) == expected);
-}
-
-TEST_CASE_METHOD(TwoClients, "a timeout long ago does not make a later registration look late",
+TEST_CASE_METHOD(TwoClients, "a timeout at one of an agent's two URLs interrupts the service at most once",
                  "[failover]") {
-  fleet.world.pause(fleet.machine(first), 1500ms);
-  REQUIRE(code_of(fleet, host->registry().add(web_service(1, 0s), {.timeout = 1s})) == "unknown_outcome");
-  const auto web = add(1, 0s);
+  const Duration lease = GENERATE(Duration(0s), Duration(30s));
+  CAPTURE(lease);
+  host.emplace(machine, at_agents({"c1", fleet.machine(first).address()}));
+  fleet.world.run_for(1s);
+  fleet.world.pause(fleet.machine(first), 7s);
+  REQUIRE(code_of(fleet, host->registry().add(web_service(1, lease), {.timeout = 1s})) == "unknown_outcome");
+  fleet.world.run_for(7s);
+  const auto web = add(1, lease);
   fleet.world.run_for(2min);
-  cut_off(first, 40s);
-  reconnect(first, 10s);
-  REQUIRE(web_instances(fleet) == "c2:1 ");
-  value_of(fleet, fleet.agent(first).parts().local->register_service(web_request(1), {}));
-  fleet.world.run_for(1min);
-  CHECK(web_instances(fleet) == "c1:1 c2:1 ");
+  CHECK(web_instances(fleet) == "c1:1 ");
+  CHECK(std::ranges::count_if(machine.log_lines(), [](const env::SimLogLine& line) {
+          return line.message.contains("has lost it");
+        }) <= (lease == 0s ? 1 : 0));
 }
 
 TEST_CASE_METHOD(TwoClients, "an old attempt causes no request to an address that its name has lost",
