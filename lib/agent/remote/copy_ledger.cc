@@ -46,7 +46,7 @@ void CopyLedger::note_accepted(const AgentAddress& agent, const std::string& id,
                                const Claim& claim) {
   for_each_copy(id, [&](const AgentAddress& holder, Copy& copy) {
     copy.token = token;
-    copy.is_current = false;
+    copy.is_current = holder == agent;
     if (holder != agent || claim.notes.empty()) return;
     copy.may_lack_lease = false;
     if (copy.site) note_gone_from(*copy.site, id);
@@ -60,7 +60,9 @@ void CopyLedger::note_read(const AgentAddress& agent, const std::string& id, con
   copy.was_found |= is_new;
   copy.site = seen.site;
   copy.may_lack_lease = seen.lease_status.empty() || claim.notes.empty();
-  if (!copy.may_lack_lease) note_gone_from(seen.site, id);
+  if (!copy.may_lack_lease) return note_gone_from(seen.site, id);
+  // A release removes the lease without a new registration.
+  for_each_copy(id, [&](const AgentAddress&, Copy& each) { each.gone_from.erase(seen.site.datacenter); });
 }
 
 bool CopyLedger::recognize(const AgentAddress& agent, const std::string& id, const ObservedService& seen) {
@@ -106,6 +108,7 @@ void CopyLedger::note_new_address(const AgentAddress& from, const AgentAddress& 
       const auto [copy, is_new] = record(to, id, original.token, endpoint, clock_.monotonic());
       if (is_new) copy.gone_from = original.gone_from;
       copy.may_lack_lease |= original.may_lack_lease;
+      copy.is_current |= original.is_current;
     }
   }
 }

@@ -31,7 +31,7 @@ class CopyLedger {
     bool was_found = false;      ///< by a read, although no registration had been sent to that address
     /// Datacenters whose agentless servers have shown that they have no such copy without a lease.
     std::set<std::string> gone_from{};
-    bool is_current = false;  ///< a read has found it up to date since the latest registration
+    bool is_current = false;  ///< it has received the latest registration, or a read found no difference
   };
   using Copies = std::map<std::string, Copy>;  ///< by service ID
 
@@ -68,8 +68,6 @@ class CopyLedger {
   /// Null if the agent has none.
   const Copy* find(const AgentAddress& agent, const std::string& id) const;
   bool was_read(const AgentAddress& agent, const std::string& id) const;
-  /// At any agent, because several may show one registration.
-  bool has_used(const std::string& id, const model::ServiceAddress& endpoint) const;
   /// Whether a registration without a lease, which names no process, matches one that this process has sent.
   bool matches_own(const AgentAddress& agent, const std::string& id, const ObservedService& seen) const;
   /// Whether both show one and the same registration, as the agentless servers of a datacenter and the
@@ -88,6 +86,8 @@ class CopyLedger {
   /// The copy, and whether it is new.
   std::pair<Copy&, bool> record(const AgentAddress& agent, const std::string& id, const std::string& token,
                                 const model::ServiceAddress& endpoint, Duration valid_at);
+  /// At any agent, because several may show one registration.
+  bool has_used(const std::string& id, const model::ServiceAddress& endpoint) const;
   void erase(const AgentAddress& agent, const std::string& id);
   void note_gone_from(const Site& site, const std::string& id);
   void for_each_copy(const std::string& id, const std::function<void(const AgentAddress&, Copy&)>& change);

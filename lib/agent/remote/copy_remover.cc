@@ -122,7 +122,7 @@ void CopyRemover::on_read(const AgentAddress& agent, const std::string& id, cons
   const Intent intent = services_.intent(id);
   if (!is_own) {
     ledger_.note_absent(agent, id, *seen);
-  } else if (intent == Intent::kWhereItIs && !services_.is_outdated(id, *seen)) {
+  } else if (intent == Intent::kWhereItIs && !services_.is_outdated(agent, id, *seen)) {
     ledger_.note_current(agent, id);
   } else if (intent == Intent::kAtAgentInUse && !ledger_.was_read(in_use(), id)) {
     services_.verify(id);  // the next pass knows whether the registration is shared

@@ -47,7 +47,7 @@ class CopyRemover {
     /// Has the service compared with the agent in use.
     std::function<void(const std::string&)> verify;
     /// Whether a copy has missed a change. Only for Intent::kWhereItIs.
-    std::function<bool(const std::string&, const ObservedService&)> is_outdated;
+    std::function<bool(const AgentAddress&, const std::string&, const ObservedService&)> is_outdated;
   };
 
   /// `process` is as in Claim.

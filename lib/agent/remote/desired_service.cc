@@ -33,6 +33,14 @@ Duration DesiredService::lease() const {
   return found == reports_.end() ? Duration::zero() : found->second.ttl;
 }
 
+bool DesiredService::differs_from(const ObservedService& copy) const {
+  const model::ServiceInstance &wanted = spec_.service, &shown = *copy.service;
+  const auto is_missing = [&](const model::CheckSpec& check) { return !copy.checks.contains(check.id); };
+  return shown.name != wanted.name || shown.tags != wanted.tags || shown.meta != wanted.meta ||
+         std::ranges::any_of(spec_.checks, is_missing) ||
+         (maintenance_ && !copy.checks.contains(maintenance_check()));
+}
+
 void DesiredService::mark(const std::string& part) {
   if (std::ranges::find(pending_, part) == pending_.end()) pending_.push_back(part);
 }

@@ -29,7 +29,6 @@ class DesiredService {
   /// Every check has an ID.
   const model::ServiceSpec& spec() const noexcept { return spec_; }
   bool has_ttl_check(const std::string& check) const { return reports_.contains(check); }
-  bool is_in_maintenance() const noexcept { return maintenance_.has_value(); }
   /// 0: none.
   Duration lease() const;
 
@@ -57,6 +56,8 @@ class DesiredService {
   std::optional<Step> next_step(Duration now);
   /// When next_step() will have work without any other event.
   std::optional<Duration> next_expiry() const;
+  /// Whether `copy` shows another name, tags or metadata, or lacks a check or the maintenance mode.
+  bool differs_from(const ObservedService& copy) const;
   /// The ID of the check by which an agent shows the service's maintenance mode.
   std::string maintenance_check() const { return "_service_maintenance:" + id_; }
 

@@ -76,7 +76,8 @@ Result<ObservedService> read_owner(const Ending& ending, const std::string& serv
   }
   const std::string lease = lease_of(service);
   seen.owner = claim.notes.empty() ? Owner::kSelf : Owner::kSuccessor;
-  seen.endpoint = endpoint_of(*health->front().service);
+  seen.service = health->front().service;
+  seen.endpoint = endpoint_of(*seen.service);
   for (const model::CheckPtr& check : health->front().checks) {
     if (seen.site == Site()) seen.site.node = check->node.str();
     seen.checks[check->check_id.str()] = check->status.str();

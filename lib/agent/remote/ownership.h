@@ -50,6 +50,7 @@ struct ObservedService {
   std::string lease_status{};  ///< empty: it has no lease
   bool is_latest = false;      ///< its lease shows that it is the claim's own registration
   model::ServiceAddress endpoint{};
+  model::ServicePtr service{};  ///< null if it is absent
 };
 
 /// The ID of the lease check, as lib/sdk/api registers it.

@@ -57,8 +57,8 @@ class RemoteAgent::Impl final : public std::enable_shared_from_this<Impl>, priva
                         if (services_.contains(id)) services_.at(id).verify();
                       },
                   .is_outdated =
-                      [this](const std::string& id, const ObservedService& seen) {
-                        return services_.at(id).is_outdated(seen);
+                      [this](const AgentAddress& agent, const std::string& id, const ObservedService& seen) {
+                        return services_.at(id).is_outdated(agent, seen);
                       }}),
         delayed_(link.env()),
         self_timer_(link.env().make_timer()) {}

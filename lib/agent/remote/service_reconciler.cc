@@ -96,9 +96,9 @@ CopyRemover::Intent ServiceReconciler::intent() const {
   return home_ == link_.connections().current() ? kAtAgentInUse : kMoving;
 }
 
-bool ServiceReconciler::is_outdated(const ObservedService& copy) const {
-  return copy.endpoint != claim_.endpoint ||
-         (desired_->is_in_maintenance() && !copy.checks.contains(desired_->maintenance_check()));
+bool ServiceReconciler::is_outdated(const AgentAddress& agent, const ObservedService& copy) const {
+  if (agent == home_ || copies_.is_shared(agent, home_, id_)) return false;
+  return copy.endpoint != claim_.endpoint || desired_->differs_from(copy);
 }
 
 void ServiceReconciler::set_maintenance(std::optional<std::string> reason, const Call& call, Done done) {
@@ -303,8 +303,7 @@ void ServiceReconciler::on_read(ObservedService seen) {
 
 /// Whether `agent` shows the registration that `home_` has, rather than a copy of it.
 bool ServiceReconciler::is_same_registration(const AgentAddress& agent, const ObservedService& seen) const {
-  if (copies_.was_read(home_, id_) ? copies_.is_shared(agent, home_, id_)
-                                   : seen.site.is_agentless() && copies_.has_used(id_, seen.endpoint))
+  if (copies_.was_read(home_, id_) ? copies_.is_shared(agent, home_, id_) : seen.site.is_agentless())
     return true;
   // If it may be the same agent at a new address, a replacement must not end an operator's maintenance mode.
   const CopyLedger::Copy* const copy = copies_.find(agent, id_);

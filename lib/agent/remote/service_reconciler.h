@@ -58,8 +58,8 @@ class ServiceReconciler final : private Link::Observer {
   /// stay at its agent when a later move finds the ID taken.
   void release() { keeps_copy_ = !is_displaced(); }
   CopyRemover::Intent intent() const;
-  /// Whether a copy shows another address or port, or lacks maintenance mode. REQUIRES: desired().
-  bool is_outdated(const ObservedService& copy) const;
+  /// Whether the copy at `agent` is a separate one that has missed a change. REQUIRES: desired().
+  bool is_outdated(const AgentAddress& agent, const ObservedService& copy) const;
   bool is_removing() const noexcept { return removing_since_.has_value(); }
   /// Compares with the agent's state now.
   void verify();

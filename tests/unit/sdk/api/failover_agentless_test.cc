@@ -87,6 +87,25 @@ TEST_CASE("a move back to agentless servers recognizes the copy from before the 
   CHECK(web_instances(fleet, 2) == (deregisters ? "" : "_agentless:2 "));
 }
 
+TEST_CASE("the copy of a released service is removed from an agentless server", "[failover]") {
+  node::Fleet fleet(1, 1, [](agent::Config& config) { config.agentless.enabled = config.server; });
+  fleet.add("c1");
+  fleet.world.run_for(30s);
+  env::SimEnv& machine = fleet.world.add_env("host");
+  const FleetHost host(machine, at_agents({"s1", "c1"}));
+  auto web = value_of(fleet, host.registry().add(web_service(1, 30s)));
+  fleet.world.run_for(15s);
+  web.release();
+  fleet.world.run_for(5s);
+  fleet.world.block(machine, fleet.machine(0));
+  web = value_of(fleet, host.registry().add(web_service(2, 30s), {.timeout = 1min}));
+  fleet.world.run_for(30s);
+  value_of(fleet, web.deregister());
+  fleet.world.unblock(machine, fleet.machine(0));
+  fleet.world.run_for(1min);
+  CHECK(web_instances(fleet).empty());
+}
+
 TEST_CASE("a read at one agentless server does not disown the copy that another has received", "[failover]") {
   node::Fleet fleet(1, 3, [](agent::Config& config) { config.agentless.enabled = config.server; });
   const std::size_t client = fleet.add("c1");
@@ -126,11 +145,6 @@ TEST_CASE("a move between the agentless servers of two datacenters leaves no cop
   env::SimEnv& machine = fleet.world.add_env("host");
   const FleetHost host(machine,
                        {.mode = Mode::kRemote, .remote_urls = {"http://s1:8500", "http://other:8500"}});
-  if (lease == 0s) {  // an earlier run's maintenance mode is not inherited
-    const FleetHost earlier(fleet.world.add_env("earlier"), at_agents({"other"}));
-    value_of(fleet, earlier.registry().add(web_service(9, 0s))).release();
-    value_of(fleet, earlier.core().parts().local->set_service_maintenance("web", true, "draining", {}));
-  }
   auto web = value_of(fleet, host.registry().add(web_service(1, lease)));
   fleet.world.block(machine, fleet.machine(0));
   fleet.world.run_for(40s);

@@ -154,7 +154,7 @@ TEST_CASE_METHOD(TwoClients, "a copy that has missed a change is removed althoug
 
 TEST_CASE_METHOD(TwoClients, "a released service that finds its ID taken loses only outdated copies",
                  "[failover]") {
-  const std::string change = GENERATE("none", "port", "maintenance");
+  const std::string change = GENERATE("none", "port", "tags", "check", "maintenance");
   const bool changes_address = GENERATE(false, true);
   CAPTURE(change, changes_address);
   fleet.add("c3");
@@ -164,7 +164,10 @@ TEST_CASE_METHOD(TwoClients, "a released service that finds its ID taken loses o
   const auto neighbour = value_of(fleet, other.registry().add(web_service(3, 30s)));
   auto web = add(1, 0s);
   cut_off(first, 40s);
-  if (change == "port") web = add(2, 0s);
+  ServiceSpec later = web_service(change == "port" ? 2 : 1, 0s);
+  if (change == "tags") later.tags = {"primary"};
+  if (change == "check") later.checks.push_back({.probe = TtlCheck{1h}, .initial = Health::kPassing});
+  web = value_of(fleet, host->registry().add(later));
   if (change == "maintenance") value_of(fleet, web.set_maintenance(true));
   web.release();
   cut_off(second, 40s);
@@ -175,9 +178,26 @@ TEST_CASE_METHOD(TwoClients, "a released service that finds its ID taken loses o
   }
   reconnect(first, 0s);
   reconnect(second, 2min);
-  std::map<std::string, std::string> expected{
-      {"none", "c1:1 c2:1 "}, {"port", "c2:2 "}, {"maintenance", "c2:1 _service_maintenance:web "}};
+  std::map<std::string, std::string> expected{{"none", "c1:1 c2:1 "},
+                                              {"port", "c2:2 "},
+                                              {"tags", "c2:1 "},
+                                              {"check", "c2:1 "},
+                                              {"maintenance", "c2:1 _service_maintenance:web "}};
   CHECK(web_instances(fleet) == expected[change] + "c3:3 ");
+}
+
+TEST_CASE_METHOD(TwoClients, "a released service keeps its only copy although an operator has changed it",
+                 "[failover]") {
+  const FleetHost other(fleet.world.add_env("other"), at_agents({"c2"}));
+  const auto neighbour = value_of(fleet, other.registry().add(web_service(3, 30s)));
+  auto web = add(1, 0s);
+  value_of(fleet, web.set_maintenance(true));
+  web.release();
+  fleet.world.run_for(5s);
+  value_of(fleet, fleet.agent(first).parts().local->set_service_maintenance("web", false, "", {}));
+  cut_off(first, 40s);
+  reconnect(first, 1min);
+  CHECK(web_instances(fleet) == "c1:1 c2:3 ");
 }
 
 TEST_CASE_METHOD(TwoClients, "a replaced process recognizes its own registration after a restore",
