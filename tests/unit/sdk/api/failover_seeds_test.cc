@@ -113,9 +113,12 @@ class MovingService {
       ServiceSpec spec = web_service(++port_, lease);
       if (below(2) == 0) spec.checks.push_back({.probe = TtlCheck{24h}, .initial = Health::kPassing});
       Result<Registration> added = result_of(fleet_, host_->registry().add(spec, {.timeout = 2s}));
-      if (added.ok()) web_ = *std::move(added);
-      if (!added.ok()) drop_requests_under_way();
-      return added.status();
+      if (!added.ok()) {
+        drop_requests_under_way();
+        return added.status();
+      }
+      web_ = *std::move(added);
+      return Status();
     });
     is_registered_ = true;
     is_in_maintenance_ = false;
