@@ -89,11 +89,6 @@ class MovingService {
     for (const std::size_t agent : agents_) fleet_.world.unblock(machine_, fleet_.machine(agent));
   }
 
-  /// The library does not undo every registration that arrives late; see docs/developers/modes.md.
-  void drop_requests_under_way() {
-    for (const std::size_t agent : agents_) fleet_.world.reset_streams(machine_, fleet_.machine(agent));
-  }
-
   /// Repeats a call amid further faults, so that its outcome is known.
   void repeat(const std::string& what, const std::function<Status()>& attempt) {
     for (int failures = 0;; ++failures) {
@@ -113,10 +108,7 @@ class MovingService {
       ServiceSpec spec = web_service(++port_, lease);
       if (below(2) == 0) spec.checks.push_back({.probe = TtlCheck{24h}, .initial = Health::kPassing});
       Result<Registration> added = result_of(fleet_, host_->registry().add(spec, {.timeout = 2s}));
-      if (!added.ok()) {
-        drop_requests_under_way();
-        return added.status();
-      }
+      if (!added.ok()) return added.status();
       web_ = *std::move(added);
       return Status();
     });
