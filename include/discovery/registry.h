@@ -135,7 +135,7 @@ class DISCOVERY_EXPORT Registry {
   /// taken). Without a timeout, a cluster member that reaches no leader succeeds, and registers the service
   /// later. A refused token gives kUnauthenticated or kPermissionDenied, and an invalid definition gives
   /// kInvalidArgument. A failure is rolled back, to this process's earlier registration of the ID if there is
-  /// one.
+  /// one. In remote mode, a first registration without a lease may stay after kUnknownOutcome.
   Async<Registration> add(const ServiceSpec& service, const Call& call = {}) const;
 
   /// Registers several services atomically. In remote mode they are registered one by one, and a failure

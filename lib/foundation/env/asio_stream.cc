@@ -97,6 +97,8 @@ class Connection final : public Outgoing {
     close_socket();
   }
 
+  void discard_undelivered_on_close() { discards_undelivered_ = true; }
+
   /// The stream is gone: nobody is called any more, and what was to be written may be gone as well.
   void abandon() {
     close_socket();
@@ -146,6 +148,8 @@ class Connection final : public Outgoing {
 
   void close_socket() {
     asio::error_code ignored;
+    if (discards_undelivered_ && socket_.is_open() && os::has_undelivered_data(handle_of(socket_)))
+      socket_.set_option(asio::socket_base::linger(true, 0), ignored);
     socket_.close(ignored);
   }
 
@@ -255,6 +259,7 @@ class Connection final : public Outgoing {
   bool deferred_ = false;
   bool wrote_ = false;
   bool no_delay_ = false;
+  bool discards_undelivered_ = false;
 };
 
 class AsioStream final : public Stream {
@@ -275,6 +280,7 @@ class AsioStream final : public Stream {
   void close() override { connection_->close(); }
   const Endpoint& remote() const override { return connection_->remote(); }
   bool has_pending_input() override { return connection_->has_pending_input(); }
+  void discard_undelivered_on_close() override { connection_->discard_undelivered_on_close(); }
   DetachedSocket detach() { return {connection_->take_socket(), family_, remote()}; }
 
  private:

@@ -72,6 +72,9 @@ class Stream {
   /// Whether the socket holds bytes that no read has taken, or the peer's end. The default is for streams
   /// that have no socket on this thread.
   virtual bool has_pending_input() { return false; }
+  /// Makes closing reset the connection if the peer has not acknowledged all bytes. Otherwise TCP keeps
+  /// retransmitting them, for about a minute on Linux. Only for the streams of Env::connect().
+  virtual void discard_undelivered_on_close() {}
 
   static constexpr std::size_t kMaxPieces = 4;
 };

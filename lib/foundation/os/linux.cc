@@ -7,6 +7,7 @@
 #include <netinet/tcp.h>
 #include <pthread.h>
 #include <sched.h>
+#include <sys/ioctl.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
 #include <sys/sysinfo.h>
@@ -111,6 +112,11 @@ bool preallocate(Handle file, std::uint64_t size) {
 
 std::timespec modification_time(const struct stat& file) { return file.st_mtim; }
 std::timespec change_time(const struct stat& file) { return file.st_ctim; }
+
+bool has_undelivered_data(Handle socket) {
+  int bytes = 0;
+  return ::ioctl(socket, TIOCOUTQ, &bytes) != 0 || bytes > 0;
+}
 
 void set_keep_alive_idle(Handle socket, std::chrono::seconds idle) {
   const int seconds = static_cast<int>(idle.count());

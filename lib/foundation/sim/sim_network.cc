@@ -34,6 +34,7 @@ class SimPipe final : public std::enable_shared_from_this<SimPipe> {
   void write(std::size_t side, std::span<const std::string_view> pieces, Stream::WriteDone done);
   void shutdown_send(std::size_t side);
   void close(std::size_t side);
+  void discard_undelivered_on_close(std::size_t side) { sides_[side].discards_undelivered = true; }
   /// The stream is gone: its side is closed and calls nobody.
   void abandon(std::size_t side);
   const Endpoint& remote(std::size_t side) const { return sides_[side].remote; }
@@ -72,6 +73,7 @@ class SimPipe final : public std::enable_shared_from_this<SimPipe> {
     std::size_t piece_count = 0;
     Stream::WriteDone write_done;
     bool write_due = false;
+    bool discards_undelivered = false;
     bool end_asked = false;
     bool end_sent = false;
     std::size_t unread = 0;  // bytes that were sent and not yet read
@@ -88,6 +90,8 @@ class SimPipe final : public std::enable_shared_from_this<SimPipe> {
   void send_segment(std::size_t side, std::string bytes, bool end);
   void schedule_delivery(std::size_t side, Duration at);
   void deliver(std::size_t side);
+  /// Whether the side was closed with bytes that it must not retransmit. If so, it has reset the connection.
+  bool discard_undelivered(std::size_t side);
   /// The network does not get through; false when the sender's patience is at its end.
   bool wait_for_network(std::size_t side);
   void break_off(std::size_t side, const Status& why);
@@ -127,6 +131,7 @@ class SimStream final : public Stream {
   void close() override { pipe_->close(side_); }
   const Endpoint& remote() const override { return pipe_->remote(side_); }
   bool has_pending_input() override { return pipe_->has_pending_input(side_); }
+  void discard_undelivered_on_close() override { pipe_->discard_undelivered_on_close(side_); }
 
  private:
   const std::shared_ptr<SimPipe> pipe_;
@@ -189,6 +194,7 @@ void SimPipe::close(std::size_t side) {
   self.piece = self.piece_count;  // what the window had no room for is not sent any more
   if (self.inbox.empty()) {
     shutdown_send(side);
+    if (self.stalled_since != Duration::zero()) discard_undelivered(side);
   } else {
     self.under_way.clear();
     send_reset(1 - side);  // bytes that nobody will read, as in TCP
@@ -268,7 +274,8 @@ void SimPipe::deliver(std::size_t side) {
   self.delivery_due = false;
   if (self.under_way.empty()) return;
   if (!peer.machine->running() || world_.cut_off(*self.machine, *peer.machine)) {
-    if (wait_for_network(side)) schedule_delivery(side, world_.now() + Simulation::kRetransmission);
+    if (!discard_undelivered(side) && wait_for_network(side))
+      schedule_delivery(side, world_.now() + Simulation::kRetransmission);
     return;
   }
   self.stalled_since = {};
@@ -287,6 +294,15 @@ void SimPipe::deliver(std::size_t side) {
   }
   wake_read(1 - side);
   if (!self.under_way.empty()) schedule_delivery(side, self.under_way.front().at);
+}
+
+bool SimPipe::discard_undelivered(std::size_t side) {
+  Side& self = sides_[side];
+  if (!self.closed || !self.discards_undelivered || self.under_way.empty() || self.under_way.front().end)
+    return false;
+  self.under_way.clear();
+  send_reset(1 - side);
+  return true;
 }
 
 bool SimPipe::wait_for_network(std::size_t side) {
