@@ -1,12 +1,12 @@
 // Two federated datacenters and a peer under seeded crashes and partitions. Invariants: nothing private is
 // ever imported, and all servers converge whenever the faults end.
 
-#include <cstdlib>
 #include <random>
 
 #include <catch2/catch.hpp>
 
 #include "lib/model/mesh/peering.h"
+#include "tests/support/environment.h"
 #include "tests/unit/cluster/peering/catalog.h"
 #include "tests/unit/node/sites.h"
 
@@ -102,8 +102,7 @@ struct PeeredSites : Sites {
 };
 
 TEST_CASE("Two federated datacenters and a peer converge after faults", "[sites]") {
-  const char* const seeds = std::getenv("DISCOVERY_SEEDS");  // NOLINT(concurrency-mt-unsafe): nothing sets it
-  const unsigned long count = seeds == nullptr ? 2 : std::stoul(seeds);
+  const std::uint64_t count = from_environment("DISCOVERY_SEEDS", 2);
   for (unsigned seed = 1; seed <= count; ++seed) {
     CAPTURE(seed);
     std::mt19937 random(seed);

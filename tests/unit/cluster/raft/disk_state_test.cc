@@ -1,10 +1,10 @@
-#include <cstdlib>
 #include <random>
 
 #include <catch2/catch.hpp>
 
 #include "lib/foundation/base/snapshot_tar.h"
 #include "lib/foundation/base/tar.h"
+#include "tests/support/environment.h"
 #include "tests/unit/cluster/raft/disk_world.h"
 
 namespace discovery::raft {
@@ -303,8 +303,7 @@ int run_power_losses(std::uint64_t seed) {
 }
 
 TEST_CASE("power losses apply no command twice and skip none", "[raft][disk][seeds][long]") {
-  const char* const wanted = std::getenv("DISCOVERY_SEEDS");  // NOLINT(concurrency-mt-unsafe): one thread
-  const std::uint64_t seeds = wanted != nullptr ? std::stoull(wanted) : 20;
+  const std::uint64_t seeds = from_environment("DISCOVERY_SEEDS", 20);
   int installs = 0;
   for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
     CAPTURE(seed);
