@@ -1,45 +1,34 @@
 #include "lib/agent/remote/copy_ledger.h"
 
 #include <algorithm>
-#include <tuple>
 
 namespace discovery::remote {
 
-CopyLedger::CopyLedger(bool is_enabled, Clock& clock, OnRecorded on_recorded)
-    : is_enabled_(is_enabled), clock_(clock), on_recorded_(std::move(on_recorded)) {}
+CopyLedger::CopyLedger(bool is_enabled, OnRecorded on_recorded)
+    : is_enabled_(is_enabled), on_recorded_(std::move(on_recorded)) {}
 
 std::pair<CopyLedger::Copy&, bool> CopyLedger::record(const AgentAddress& agent, const std::string& id,
                                                       const std::string& token,
-                                                      const model::ServiceAddress& endpoint,
-                                                      Duration valid_at) {
+                                                      const model::ServiceAddress& endpoint) {
   const auto [entry, is_new] = agents_[agent].try_emplace(id);
   Copy& copy = entry->second;
   if (is_new) copy.token = token;
   if (std::ranges::count(copy.endpoints, endpoint) == 0) copy.endpoints.push_back(endpoint);
-  on_recorded_(agent, valid_at);
+  on_recorded_(agent);
   return {copy, is_new};
 }
 
-void CopyLedger::note_attempt(const AgentAddress& agent, const std::string& id, const Claim& claim) {
+void CopyLedger::note_sent(const AgentAddress& agent, const std::string& id, const std::string& token,
+                           const Claim& claim, bool is_tentative) {
   if (!is_enabled_) return;
-  Attempt attempt{agent, id, claim.endpoint, !claim.notes.empty(), clock_.monotonic()};
-  const auto key = [](const Attempt& each) {
-    return std::tie(each.agent, each.id, each.endpoint, each.has_lease);
-  };
-  std::erase_if(attempts_, [&](const Attempt& earlier) { return key(earlier) == key(attempt); });
-  if (attempts_.size() == kMaxAttempts) attempts_.pop_front();
-  attempts_.push_back(std::move(attempt));
-}
-
-void CopyLedger::adopt_attempts(const std::string& id, const std::string& token) {
-  for (const Attempt& attempt : attempts_) {
-    if (attempt.id != id) continue;
-    Copy& copy = record(attempt.agent, id, token, attempt.endpoint, attempt.ended).first;
-    if (attempt.has_lease) continue;
-    copy.may_lack_lease = true;
-    for_each_copy(id, [](const AgentAddress&, Copy& each) { each.gone_from.clear(); });
-  }
-  std::erase_if(attempts_, [&](const Attempt& attempt) { return attempt.id == id; });
+  const auto [copy, is_new] = record(agent, id, token, claim.endpoint);
+  copy.may_lack_lease |= claim.notes.empty();
+  if (is_new) copy.is_tentative = is_tentative;
+  if (is_tentative) return;
+  for_each_copy(id, [&](const AgentAddress&, Copy& each) {
+    each.is_tentative = false;
+    if (claim.notes.empty()) each.gone_from.clear();
+  });
 }
 
 void CopyLedger::note_accepted(const AgentAddress& agent, const std::string& id, const std::string& token,
@@ -56,7 +45,7 @@ void CopyLedger::note_accepted(const AgentAddress& agent, const std::string& id,
 void CopyLedger::note_read(const AgentAddress& agent, const std::string& id, const std::string& token,
                            const Claim& claim, const ObservedService& seen) {
   if (!is_enabled_) return;
-  const auto [copy, is_new] = record(agent, id, token, claim.endpoint, clock_.monotonic());
+  const auto [copy, is_new] = record(agent, id, token, claim.endpoint);
   copy.was_found |= is_new;
   copy.site = seen.site;
   copy.may_lack_lease = seen.lease_status.empty() || claim.notes.empty();
@@ -105,8 +94,11 @@ void CopyLedger::note_gone_from(const Site& site, const std::string& id) {
 void CopyLedger::note_new_address(const AgentAddress& from, const AgentAddress& to) {
   for (const auto& [id, original] : at(from)) {
     for (const model::ServiceAddress& endpoint : original.endpoints) {
-      const auto [copy, is_new] = record(to, id, original.token, endpoint, clock_.monotonic());
-      if (is_new) copy.gone_from = original.gone_from;
+      const auto [copy, is_new] = record(to, id, original.token, endpoint);
+      if (is_new) {
+        copy.gone_from = original.gone_from;
+        copy.is_tentative = original.is_tentative;
+      }
       copy.may_lack_lease |= original.may_lack_lease;
       copy.is_current |= original.is_current;
     }

@@ -1,7 +1,5 @@
 #pragma once
 
-#include <cstddef>
-#include <deque>
 #include <functional>
 #include <map>
 #include <optional>
@@ -10,19 +8,14 @@
 #include <utility>
 #include <vector>
 
-#include <discovery/env.h>
-
 #include "lib/agent/remote/connections.h"
 #include "lib/agent/remote/ownership.h"
 
 namespace discovery::remote {
 
-/// Records which agents may hold a copy of which service of this process. Does no I/O.
+/// Records which agents may hold a copy of which service of this process. Pure.
 class CopyLedger {
  public:
-  /// Beyond this number, the oldest attempt is forgotten.
-  static constexpr std::size_t kMaxAttempts = 1024;
-
   struct Copy {
     std::string token{};                             ///< empty: the default token
     std::vector<model::ServiceAddress> endpoints{};  ///< of the definitions that it may have
@@ -32,25 +25,23 @@ class CopyLedger {
     /// Datacenters whose agentless servers have shown that they have no such copy without a lease.
     std::set<std::string> gone_from{};
     bool is_current = false;  ///< it has received the latest registration, or a read found no difference
+    /// Only a failed call has sent it, so it may be another process's. It stays until the next registration.
+    bool is_tentative = false;
   };
   using Copies = std::map<std::string, Copy>;  ///< by service ID
 
-  /// Called for each new or updated copy, with the time at which its agent's address was valid.
-  using OnRecorded = std::function<void(const AgentAddress&, Duration)>;
+  /// Called with the agent of each new or updated copy.
+  using OnRecorded = std::function<void(const AgentAddress&)>;
 
   /// Records nothing unless `is_enabled`.
-  CopyLedger(bool is_enabled, Clock& clock, OnRecorded on_recorded);
+  CopyLedger(bool is_enabled, OnRecorded on_recorded);
 
-  /// \name Registrations
-  /// @{
-  /// The agent may have received one. It does not count as a copy before adopt_attempts().
-  void note_attempt(const AgentAddress& agent, const std::string& id, const Claim& claim);
-  void adopt_attempts(const std::string& id, const std::string& token);
+  /// The agent may have received a registration.
+  void note_sent(const AgentAddress& agent, const std::string& id, const std::string& token,
+                 const Claim& claim, bool is_tentative);
   /// The agent has accepted one, so its token replaces those of all copies.
   void note_accepted(const AgentAddress& agent, const std::string& id, const std::string& token,
                      const Claim& claim);
-  /// @}
-
   /// A read has shown this process's registration, which should be as in `claim`.
   void note_read(const AgentAddress& agent, const std::string& id, const std::string& token,
                  const Claim& claim, const ObservedService& seen);
@@ -75,17 +66,9 @@ class CopyLedger {
   bool is_shared(const AgentAddress& first, const AgentAddress& second, const std::string& id) const;
 
  private:
-  struct Attempt {
-    AgentAddress agent;
-    std::string id;
-    model::ServiceAddress endpoint;
-    bool has_lease = false;
-    Duration ended{};
-  };
-
   /// The copy, and whether it is new.
   std::pair<Copy&, bool> record(const AgentAddress& agent, const std::string& id, const std::string& token,
-                                const model::ServiceAddress& endpoint, Duration valid_at);
+                                const model::ServiceAddress& endpoint);
   /// At any agent, because several may show one registration.
   bool has_used(const std::string& id, const model::ServiceAddress& endpoint) const;
   void erase(const AgentAddress& agent, const std::string& id);
@@ -95,10 +78,8 @@ class CopyLedger {
                 const std::function<bool(const AgentAddress&, const Copy&)>& test) const;
 
   const bool is_enabled_;
-  Clock& clock_;
   const OnRecorded on_recorded_;
   std::map<AgentAddress, Copies> agents_;
-  std::deque<Attempt> attempts_;
 };
 
 }  // namespace discovery::remote

@@ -13,24 +13,26 @@ CopyRemover::CopyRemover(Link& link, std::string process, Services services)
     : link_(link),
       process_(std::move(process)),
       services_(std::move(services)),
-      ledger_(link.connections().has_alternatives(), link.env().clock(),
-              std::bind_front(&CopyRemover::track, this)),
+      ledger_(link.connections().has_alternatives(), std::bind_front(&CopyRemover::track, this)),
       dialer_(link.env()) {}
 
-void CopyRemover::track(const AgentAddress& agent, Duration valid_at) {
+void CopyRemover::track(const AgentAddress& agent) {
   if (!timer_) {
     timer_ = link_.env().make_timer();
     sweep_later();
   }
   const auto [entry, is_new] = holders_.try_emplace(agent);
-  if (is_new || agent == in_use()) entry->second.used_at = std::max(entry->second.used_at, valid_at);
+  if (is_new || agent == in_use()) entry->second.used_at = now();
 }
 
 bool CopyRemover::is_leftover(const AgentAddress& agent, const std::string& id) const {
+  const CopyLedger::Copy& copy = ledger_.at(agent).at(id);
+  // It is read once: if it has not arrived, a later registration there is another process's.
+  if (copy.is_tentative) return !copy.site;
   const Intent intent = services_.intent(id);
   if (intent == Intent::kGone) return true;
   if (intent == Intent::kMoving || agent == in_use() || ledger_.is_shared(agent, in_use(), id)) return false;
-  if (intent == Intent::kWhereItIs) return !ledger_.find(agent, id)->is_current;
+  if (intent == Intent::kDisplaced) return !copy.is_current;
   return intent == Intent::kWithdrawing || (link_.up() && ledger_.find(in_use(), id) != nullptr);
 }
 
@@ -122,7 +124,7 @@ void CopyRemover::on_read(const AgentAddress& agent, const std::string& id, cons
   const Intent intent = services_.intent(id);
   if (!is_own) {
     ledger_.note_absent(agent, id, *seen);
-  } else if (intent == Intent::kWhereItIs && !services_.is_outdated(agent, id, *seen)) {
+  } else if (intent == Intent::kDisplaced && !services_.is_outdated(agent, id, *seen)) {
     ledger_.note_current(agent, id);
   } else if (intent == Intent::kAtAgentInUse && !ledger_.was_read(in_use(), id)) {
     services_.verify(id);  // the next pass knows whether the registration is shared

@@ -36,7 +36,7 @@ class CopyRemover {
   enum class Intent : std::uint8_t {
     kAtAgentInUse,  ///< which has its current definition
     kMoving,        ///< the agent in use may not have that yet, so every copy stays
-    kWhereItIs,     ///< the agent in use cannot take it, so only outdated copies go
+    kDisplaced,     ///< the agent in use cannot take it, so only outdated copies go
     kWithdrawing,   ///< nowhere; a ServiceReconciler is responsible for the agent in use
     kGone,          ///< nowhere
   };
@@ -46,7 +46,7 @@ class CopyRemover {
     std::function<Intent(const std::string&)> intent;
     /// Has the service compared with the agent in use.
     std::function<void(const std::string&)> verify;
-    /// Whether a copy has missed a change. Only for Intent::kWhereItIs.
+    /// Whether a copy has missed a change. Only for Intent::kDisplaced.
     std::function<bool(const AgentAddress&, const std::string&, const ObservedService&)> is_outdated;
   };
 
@@ -75,7 +75,7 @@ class CopyRemover {
 
   const AgentAddress& in_use() const { return link_.connections().current(); }
   Duration now() const { return link_.env().clock().monotonic(); }
-  void track(const AgentAddress& agent, Duration valid_at);
+  void track(const AgentAddress& agent);
   bool is_leftover(const AgentAddress& agent, const std::string& id) const;
   void sweep_later();
   void forget_agents();

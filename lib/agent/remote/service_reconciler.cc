@@ -78,11 +78,10 @@ void ServiceReconciler::note_registration(const Status& status, const std::strin
                                           const Claim& claim) {
   if (sent_to_.empty()) return;
   const bool is_refused = !status.ok() && status.code() != Code::kUnknownOutcome;
-  for (std::size_t i = 0; i < sent_to_.size() - (is_refused ? 1 : 0); ++i)
-    copies_.note_attempt(sent_to_[i], id_, claim);
   // Without a lease, a copy cannot be told from another process's, which a failed call must leave alone.
-  if (!status.ok() && claim.notes.empty() && !desired_) return;
-  copies_.adopt_attempts(id_, token);
+  const bool is_tentative = !status.ok() && claim.notes.empty() && !desired_;
+  for (std::size_t i = 0; i < sent_to_.size() - (is_refused ? 1 : 0); ++i)
+    copies_.note_sent(sent_to_[i], id_, token, claim, is_tentative);
   if (!status.ok()) return;
   home_ = sent_to_.back();
   copies_.note_accepted(home_, id_, token, claim);
@@ -91,7 +90,7 @@ void ServiceReconciler::note_registration(const Status& status, const std::strin
 CopyRemover::Intent ServiceReconciler::intent() const {
   using enum CopyRemover::Intent;
   if (is_adding_) return kMoving;
-  if (desired_ && keeps_copy_ && is_displaced()) return kWhereItIs;
+  if (desired_ && keeps_copy_ && is_displaced()) return kDisplaced;
   if (!desired_ || owner_ == Owner::kSuccessor) return kWithdrawing;
   return home_ == link_.connections().current() ? kAtAgentInUse : kMoving;
 }

@@ -395,8 +395,7 @@ TEST_CASE_METHOD(OddWorld, "an agent that never shows a service is not flooded a
 struct ScriptedCopies : OddWorld {
   ScriptedCopies() { serve(*loopback); }
   void note_sent(const std::string& address, const std::string& id) {
-    copies.ledger().note_attempt({0, address}, id, {});
-    copies.ledger().adopt_attempts(id, {});
+    copies.ledger().note_sent({0, address}, id, {}, {}, false);
   }
 
   const std::unique_ptr<env::Listener> loopback = std::move(*client.listen({"0.0.0.0", 8500}, {}));
@@ -417,18 +416,6 @@ TEST_CASE_METHOD(ScriptedCopies, "only the latest agents are remembered") {
   CHECK(count("/at-") == 32);
   CHECK(count("/at-8-") == 0);
   CHECK(count("/at-9-") == 1);
-}
-
-TEST_CASE_METHOD(ScriptedCopies, "only the latest attempts are remembered") {
-  CopyLedger& ledger = copies.ledger();
-  const AgentAddress agent{0, "127.0.0.1"};
-  for (std::size_t id = 0; id <= CopyLedger::kMaxAttempts; ++id) {
-    for (int retry = 0; retry < 3; ++retry) ledger.note_attempt(agent, std::to_string(id), {});
-  }
-  CHECK(ledger.at(agent).empty());
-  for (const char* id : {"0", "1"}) ledger.adopt_attempts(id, {});
-  CHECK(ledger.find(agent, "0") == nullptr);
-  CHECK(ledger.find(agent, "1") != nullptr);
 }
 
 TEST_CASE_METHOD(ScriptedCopies, "copies stay while a service moves, and a refusal slows their removal") {

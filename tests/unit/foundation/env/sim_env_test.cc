@@ -226,6 +226,26 @@ TEST_CASE("a partition loses datagrams, holds streams, and breaks them when it l
   CHECK(status.code() == Code::kDeadlineExceeded);
 }
 
+TEST_CASE("what a partition holds up arrives after closing, unless it is discarded") {
+  const bool discards = GENERATE(false, true);
+  const bool closes_at_once = GENERATE(false, true);
+  CAPTURE(discards, closes_at_once);
+  Pair pair;
+  if (discards) pair.client->discard_undelivered_on_close();
+  Reader reader;
+  reader.read(pair.server());
+  pair.world.block(pair.a, pair.b);
+  const std::array<std::string_view, 1> text = {"late"};
+  pair.client->write(text, [](Status) {});
+  if (closes_at_once) pair.client.reset();
+  pair.world.run_for(seconds(5));
+  pair.client.reset();
+  pair.world.unblock(pair.a, pair.b);
+  pair.world.run_for(seconds(300));
+  CHECK(reader.text == (discards ? "" : "late"));
+  CHECK(reader.ended);
+}
+
 TEST_CASE("a connection attempt survives a short partition") {
   Pair pair;
   pair.world.block(pair.a, pair.b);

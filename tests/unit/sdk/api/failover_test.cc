@@ -154,7 +154,7 @@ TEST_CASE_METHOD(TwoClients, "a copy that has missed a change is removed althoug
 
 TEST_CASE_METHOD(TwoClients, "a released service that finds its ID taken loses only outdated copies",
                  "[failover]") {
-  const std::string change = GENERATE("none", "port", "tags", "check", "maintenance");
+  const std::string change = GENERATE("none", "port", "tags", "meta", "check", "maintenance");
   const bool changes_address = GENERATE(false, true);
   CAPTURE(change, changes_address);
   fleet.add("c3");
@@ -166,6 +166,7 @@ TEST_CASE_METHOD(TwoClients, "a released service that finds its ID taken loses o
   cut_off(first, 40s);
   ServiceSpec later = web_service(change == "port" ? 2 : 1, 0s);
   if (change == "tags") later.tags = {"primary"};
+  if (change == "meta") later.meta = {{"role", "primary"}};
   if (change == "check") later.checks.push_back({.probe = TtlCheck{1h}, .initial = Health::kPassing});
   web = value_of(fleet, host->registry().add(later));
   if (change == "maintenance") value_of(fleet, web.set_maintenance(true));
@@ -178,11 +179,9 @@ TEST_CASE_METHOD(TwoClients, "a released service that finds its ID taken loses o
   }
   reconnect(first, 0s);
   reconnect(second, 2min);
-  std::map<std::string, std::string> expected{{"none", "c1:1 c2:1 "},
-                                              {"port", "c2:2 "},
-                                              {"tags", "c2:1 "},
-                                              {"check", "c2:1 "},
-                                              {"maintenance", "c2:1 _service_maintenance:web "}};
+  std::map<std::string, std::string> expected{
+      {"none", "c1:1 c2:1 "}, {"port", "c2:2 "},  {"tags", "c2:1 "},
+      {"meta", "c2:1 "},      {"check", "c2:1 "}, {"maintenance", "c2:1 _service_maintenance:web "}};
   CHECK(web_instances(fleet) == expected[change] + "c3:3 ");
 }
 
@@ -243,6 +242,41 @@ TEST_CASE_METHOD(TwoClients, "a timeout at one of an agent's two URLs interrupts
   CHECK(std::ranges::count_if(machine.log_lines(), [](const env::SimLogLine& line) {
           return line.message.contains("has lost it");
         }) <= (lease == 0s ? 1 : 0));
+}
+
+TEST_CASE_METHOD(TwoClients, "a registration that has timed out does not arrive after the outage",
+                 "[failover]") {
+  host.emplace(machine, at_agents({fleet.machine(first).address()}));
+  auto web = add(1, 0s);
+  value_of(fleet, web.deregister());
+  cut_off(first, 0s);
+  REQUIRE(code_of(fleet, host->registry().add(web_service(3, 0s), {.timeout = 1s})) == "unknown_outcome");
+  fleet.world.run_for(5s);
+  reconnect(first, 1min);
+  CHECK(web_instances(fleet).empty());
+}
+
+TEST_CASE_METHOD(TwoClients, "a failed registration that never arrived does not claim a later one",
+                 "[failover]") {
+  fleet.world.run_for(1s);
+  cut_off(first, 0s);
+  REQUIRE(code_of(fleet, host->registry().add(web_service(1, 0s), {.timeout = 1s})) == "unknown_outcome");
+  fleet.world.run_for(40s);
+  reconnect(first, 15s);
+  value_of(fleet, fleet.agent(first).parts().local->register_service(web_request(1), {}));
+  const auto web = add(2, 30s);
+  fleet.world.run_for(1min);
+  CHECK(web_instances(fleet) == "c1:1 c2:2 ");
+}
+
+TEST_CASE_METHOD(TwoClients, "a failed registration leaves one with the same port alone", "[failover]") {
+  value_of(fleet, fleet.agent(first).parts().local->register_service(web_request(1), {}));
+  fleet.world.run_for(1s);
+  cut_off(first, 0s);
+  REQUIRE(code_of(fleet, host->registry().add(web_service(1, 0s), {.timeout = 1s})) == "unknown_outcome");
+  fleet.world.run_for(GENERATE(0s, 40s));
+  reconnect(first, 1min);
+  CHECK(web_instances(fleet) == "c1:1 ");
 }
 
 TEST_CASE_METHOD(TwoClients, "an old attempt causes no request to an address that its name has lost",
