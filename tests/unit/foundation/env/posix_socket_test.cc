@@ -41,5 +41,23 @@ TEST_CASE("connections probe their idle peers") {
   }
 }
 
+TEMPLATE_TEST_CASE("a stream that discards undelivered data ends normally without any", "", RealWorld,
+                   SimWorld) {
+  Connected<TestType> link;
+  link.client->discard_undelivered_on_close();
+  Reader at_server;
+  Reader at_client;
+  at_server.read(link.server());
+  at_client.read(*link.client);
+  const std::array<std::string_view, 1> text = {"text"};
+  link.client->write(text, [](Status) {});
+  REQUIRE(link.world.run_until([&] { return at_server.text == "text"; }));
+  link.server().write(text, [](Status) {});  // which carries the acknowledgement
+  REQUIRE(link.world.run_until([&] { return at_client.text == "text"; }));
+  link.client.reset();
+  REQUIRE(link.world.run_until([&] { return at_server.ended; }));
+  CHECK(at_server.failure.ok());
+}
+
 }  // namespace
 }  // namespace discovery::env

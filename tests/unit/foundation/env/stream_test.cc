@@ -122,24 +122,6 @@ TEMPLATE_TEST_CASE("what was written before close() arrives", "", RealWorld, Sim
   CHECK(at_client.text == "last words");
 }
 
-TEMPLATE_TEST_CASE("a stream that discards undelivered data ends normally without any", "", RealWorld,
-                   SimWorld) {
-  Connected<TestType> link;
-  link.client->discard_undelivered_on_close();
-  Reader at_server;
-  Reader at_client;
-  at_server.read(link.server());
-  at_client.read(*link.client);
-  const std::array<std::string_view, 1> text = {"text"};
-  link.client->write(text, [](Status) {});
-  REQUIRE(link.world.run_until([&] { return at_server.text == "text"; }));
-  link.server().write(text, [](Status) {});  // which carries the acknowledgement
-  REQUIRE(link.world.run_until([&] { return at_client.text == "text"; }));
-  link.client.reset();
-  REQUIRE(link.world.run_until([&] { return at_server.ended; }));
-  CHECK(at_server.failure.ok());
-}
-
 TEST_CASE("closing discards what the peer has had no room for, if asked to") {
   const bool discards = GENERATE(false, true);
   CAPTURE(discards);
