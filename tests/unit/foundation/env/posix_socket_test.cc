@@ -3,10 +3,14 @@
 #include <poll.h>
 #include <sys/socket.h>
 
+#include <array>
+#include <string_view>
+
 #include <catch2/catch.hpp>
 
 #include "lib/foundation/env/posix.h"
 #include "lib/foundation/env/posix_sockets.h"
+#include "tests/unit/foundation/env/world.h"
 
 namespace discovery::env {
 namespace {
