@@ -16,6 +16,7 @@ Request put(std::string target, std::string body = {}) {
   request.message.method = "PUT";
   request.message.target = std::move(target);
   request.message.body = std::move(body);
+  request.must_not_arrive_late = true;
   return request;
 }
 
@@ -32,8 +33,10 @@ Request register_request(const model::CheckSpec& spec) {
 }
 
 Request deregister_request(bool is_service, const std::string& id) {
-  return put((is_service ? "/v1/agent/service/deregister/" : "/v1/agent/check/deregister/") +
-             base::percent_encode(id));
+  Request request = put((is_service ? "/v1/agent/service/deregister/" : "/v1/agent/check/deregister/") +
+                        base::percent_encode(id));
+  request.must_not_arrive_late = false;  // after the program's exit, nothing else repeats it
+  return request;
 }
 
 Request maintenance_request(const std::string& service, bool enable, const std::string& reason) {

@@ -11,11 +11,8 @@ std::unique_ptr<Connector::Attempt> Connector::connect(const ServerUrl& url,
   auto attempt = std::make_unique<Attempt>();
   auto on_dialed = [this, &state = *attempt, &url, protocols, timeout,
                     done = std::move(done)](Result<std::unique_ptr<env::Stream>> stream) mutable {
-    if (!stream.ok()) return done(std::move(stream));
-    state.address = (*stream)->remote().address;
-    // A request that has timed out must not arrive after a later one.
-    (*stream)->discard_undelivered_on_close();
-    if (!url.tls) return done(std::move(stream));
+    if (stream.ok()) state.address = (*stream)->remote().address;
+    if (!stream.ok() || !url.tls) return done(std::move(stream));
     if (!tls_) return done(Status(Code::kUnavailable, "tls: TLS is not available"));
     const std::string& host = url.host.empty() ? url.authority : url.host;
     const std::string& name = options_.tls_server_name.empty() ? host : options_.tls_server_name;

@@ -19,14 +19,14 @@ std::pair<CopyLedger::Copy&, bool> CopyLedger::record(const AgentAddress& agent,
 }
 
 void CopyLedger::note_sent(const AgentAddress& agent, const std::string& id, const std::string& token,
-                           const Claim& claim, bool is_tentative) {
+                           const Claim& claim, std::optional<Duration> check_at) {
   if (!is_enabled_) return;
   const auto [copy, is_new] = record(agent, id, token, claim.endpoint);
   copy.may_lack_lease |= claim.notes.empty();
-  if (is_new) copy.is_tentative = is_tentative;
-  if (is_tentative) return;
+  if (is_new || copy.check_at) copy.check_at = check_at;
+  if (check_at) return;
   for_each_copy(id, [&](const AgentAddress&, Copy& each) {
-    each.is_tentative = false;
+    each.check_at.reset();
     if (claim.notes.empty()) each.gone_from.clear();
   });
 }
@@ -59,6 +59,11 @@ bool CopyLedger::recognize(const AgentAddress& agent, const std::string& id, con
   if (seen.lease_status.empty() && !matches_own(agent, id, seen)) return false;
   agents_.at(agent).at(id).site = seen.site;
   return true;
+}
+
+void CopyLedger::note_checked(const AgentAddress& agent, const std::string& id) {
+  const Copy* const copy = find(agent, id);
+  if (copy != nullptr && copy->check_at) agents_.at(agent).at(id).check_at = Duration::max();
 }
 
 void CopyLedger::note_current(const AgentAddress& agent, const std::string& id) {
@@ -97,7 +102,7 @@ void CopyLedger::note_new_address(const AgentAddress& from, const AgentAddress& 
       const auto [copy, is_new] = record(to, id, original.token, endpoint);
       if (is_new) {
         copy.gone_from = original.gone_from;
-        copy.is_tentative = original.is_tentative;
+        copy.check_at = original.check_at;
       }
       copy.may_lack_lease |= original.may_lack_lease;
       copy.is_current |= original.is_current;

@@ -25,8 +25,9 @@ class CopyLedger {
     /// Datacenters whose agentless servers have shown that they have no such copy without a lease.
     std::set<std::string> gone_from{};
     bool is_current = false;  ///< it has received the latest registration, or a read found no difference
-    /// Only a failed call has sent it, so it may be another process's. It stays until the next registration.
-    bool is_tentative = false;
+    /// Set if only a failed call has sent it. It may then be another process's, and stays until the next
+    /// registration. From this time on, one read checks whether it has arrived.
+    std::optional<Duration> check_at{};
   };
   using Copies = std::map<std::string, Copy>;  ///< by service ID
 
@@ -36,9 +37,9 @@ class CopyLedger {
   /// Records nothing unless `is_enabled`.
   CopyLedger(bool is_enabled, OnRecorded on_recorded);
 
-  /// The agent may have received a registration.
+  /// The agent may have received a registration. `check_at` is as in Copy.
   void note_sent(const AgentAddress& agent, const std::string& id, const std::string& token,
-                 const Claim& claim, bool is_tentative);
+                 const Claim& claim, std::optional<Duration> check_at);
   /// The agent has accepted one, so its token replaces those of all copies.
   void note_accepted(const AgentAddress& agent, const std::string& id, const std::string& token,
                      const Claim& claim);
@@ -47,6 +48,8 @@ class CopyLedger {
                  const Claim& claim, const ObservedService& seen);
   /// Whether a read with an empty claim shows this process's copy. If so, the copy counts as read.
   bool recognize(const AgentAddress& agent, const std::string& id, const ObservedService& seen);
+  /// Ends the check of a copy that only a failed call has sent; other copies are unaffected.
+  void note_checked(const AgentAddress& agent, const std::string& id);
   void note_current(const AgentAddress& agent, const std::string& id);
   /// A read has shown no registration of this process's.
   void note_absent(const AgentAddress& agent, const std::string& id, const ObservedService& seen);

@@ -27,8 +27,7 @@ void CopyRemover::track(const AgentAddress& agent) {
 
 bool CopyRemover::is_leftover(const AgentAddress& agent, const std::string& id) const {
   const CopyLedger::Copy& copy = ledger_.at(agent).at(id);
-  // It is read once: if it has not arrived, a later registration there is another process's.
-  if (copy.is_tentative) return !copy.site;
+  if (copy.check_at) return now() >= *copy.check_at;
   const Intent intent = services_.intent(id);
   if (intent == Intent::kGone) return true;
   if (intent == Intent::kMoving || agent == in_use() || ledger_.is_shared(agent, in_use(), id)) return false;
@@ -120,6 +119,7 @@ void CopyRemover::on_read(const AgentAddress& agent, const std::string& id, cons
   const Result<ObservedService> seen = read_owner(ending, id, {.process = process_});
   if (!seen.ok()) return on_failed(agent, id, seen.status());
   const bool is_own = ledger_.recognize(agent, id, *seen);
+  if (is_own) ledger_.note_checked(agent, id);
   if (!is_leftover(agent, id)) return remove_next(agent, id);
   const Intent intent = services_.intent(id);
   if (!is_own) {
@@ -147,7 +147,10 @@ void CopyRemover::on_removed(const AgentAddress& agent, const std::string& id, c
 void CopyRemover::on_failed(const AgentAddress& agent, const std::string& id, const Status& failure) {
   Holder& holder = holders_.at(agent);
   if (holder.is_unreachable) return allow_exit(holder);
-  if (base::is_rejection(failure)) {
+  const CopyLedger::Copy* const copy = ledger_.find(agent, id);
+  if (base::is_rejection(failure) && copy != nullptr && copy->check_at) {
+    ledger_.note_checked(agent, id);  // nothing is to be removed yet
+  } else if (base::is_rejection(failure)) {
     holder.paused_until = now() + kSlowInterval;
     if (!std::exchange(holder.has_refused, true)) warn(agent, failure.message());
   }

@@ -168,7 +168,8 @@ void Connections::Sending::ask() {
   sent_before_ = sent_;
   note_sent();
   const http1::ClientLimits limits{.timeout = left(),
-                                   .max_body_bytes = pool_.options_.limits.max_answer_bytes};
+                                   .max_body_bytes = pool_.options_.limits.max_answer_bytes,
+                                   .discards_undelivered = request_.must_not_arrive_late};
   if (request_.on_body) connection_->on_body(request_.on_body);
   connection_->round_trip(
       encoded_, limits, [this](Result<http1::ClientResponse> response) { on_response(std::move(response)); });

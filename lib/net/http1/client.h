@@ -46,6 +46,8 @@ struct ClientLimits {
   /// The body is only for display: once the head has arrived the request succeeds, even if the body is
   /// malformed, cut off or late. A gzip body is decompressed.
   bool best_effort_body = false;
+  /// If the request is given up, what the server has not received is not retransmitted.
+  bool discards_undelivered = false;
 };
 
 /// A request as it goes over the wire.

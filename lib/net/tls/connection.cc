@@ -316,6 +316,7 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
   void close() override { below_->close(); }
   const env::Endpoint& remote() const override { return below_->remote(); }
   bool has_pending_input() override { return has_unread() || below_->has_pending_input(); }
+  void discard_undelivered_on_close() override { below_->discard_undelivered_on_close(); }
 
  private:
   static constexpr std::size_t kChunk = 16384;
@@ -521,6 +522,7 @@ class OwnedStream final : public env::Stream {
   void close() override { stream_->close(); }
   const env::Endpoint& remote() const override { return stream_->remote(); }
   bool has_pending_input() override { return stream_->has_pending_input(); }
+  void discard_undelivered_on_close() override { stream_->discard_undelivered_on_close(); }
   const TlsStream& shared() const { return *stream_; }
 
  private:

@@ -384,10 +384,10 @@ TEST_CASE_METHOD(OddWorld, "an agent that never shows a service is not flooded a
   spec.service.name = "web";
   agent.register_service(spec, {}).then([](const Result<Unit>&) {});
   world.run_for(5s);
-  REQUIRE(count("/service/register") == 1);
+  REQUIRE(count("/service/register") == 2);  // again after the read that should confirm it
   world.block(client, first);
   world.run_for(20s);
-  CHECK(count("/service/register") > 1);
+  CHECK(count("/service/register") > 2);
   CHECK(count("/service/register") < 10);
 }
 
@@ -395,7 +395,7 @@ TEST_CASE_METHOD(OddWorld, "an agent that never shows a service is not flooded a
 struct ScriptedCopies : OddWorld {
   ScriptedCopies() { serve(*loopback); }
   void note_sent(const std::string& address, const std::string& id) {
-    copies.ledger().note_sent({0, address}, id, {}, {}, false);
+    copies.ledger().note_sent({0, address}, id, {}, {}, std::nullopt);
   }
 
   const std::unique_ptr<env::Listener> loopback = std::move(*client.listen({"0.0.0.0", 8500}, {}));

@@ -25,7 +25,7 @@ class MovingService {
   explicit MovingService(std::uint64_t seed)
       : fleet_(seed, 3, [](agent::Config& config) { config.agentless.enabled = config.server; }),
         random_(seed) {
-    AgentOptions options{.mode = Mode::kRemote};
+    AgentOptions options{.mode = Mode::kRemote, .remote_urls = {}};
     for (std::size_t i = 0; i < agents_.size(); ++i) {
       agents_.at(i) = i < seed % 4 ? i : fleet_.add("c" + std::to_string(i + 1));
       const std::string name = fleet_.machine(agents_.at(i)).name();

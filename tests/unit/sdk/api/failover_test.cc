@@ -262,11 +262,57 @@ TEST_CASE_METHOD(TwoClients, "a failed registration that never arrived does not 
   cut_off(first, 0s);
   REQUIRE(code_of(fleet, host->registry().add(web_service(1, 0s), {.timeout = 1s})) == "unknown_outcome");
   fleet.world.run_for(40s);
-  reconnect(first, 15s);
+  reconnect(first, 30s);
   value_of(fleet, fleet.agent(first).parts().local->register_service(web_request(1), {}));
   const auto web = add(2, 30s);
   fleet.world.run_for(1min);
   CHECK(web_instances(fleet) == "c1:1 c2:2 ");
+}
+
+TEST_CASE_METHOD(TwoClients, "a repeated call removes a failed registration that a proxy has delayed",
+                 "[failover]") {
+  fleet.world.run_for(1s);
+  cut_off(first, 0s);
+  REQUIRE(code_of(fleet, host->registry().add(web_service(1, 0s), {.timeout = 1s})) == "unknown_outcome");
+  reconnect(first, GENERATE(8s, 50s));
+  value_of(fleet, fleet.agent(first).parts().local->register_service(web_request(1), {}));
+  fleet.world.run_for(GENERATE(0s, 120s));
+  cut_off(first, 40s);
+  const auto web = add(1, 0s);
+  reconnect(first, 30s);
+  CHECK(web_instances(fleet) == "c2:1 ");
+}
+
+TEST_CASE_METHOD(TwoClients, "a service returns if an earlier deregistration arrives late", "[failover]") {
+  host.emplace(machine, at_agents({fleet.machine(first).address()}));
+  auto web = add(1, 0s);
+  fleet.world.set_link(machine, fleet.machine(first), {.min_delay = 100ms, .max_delay = 100ms});
+  const auto removing = node::Fleet::begin(web.deregister());
+  fleet.world.run_for(250ms);  // the read has returned
+  cut_off(first, 0s);
+  REQUIRE(fleet.eventually([&] { return removing->has_value(); }));
+  REQUIRE((*removing)->status().code() == Code::kUnknownOutcome);
+  reconnect(first, 20s);
+  web = add(1, 0s);
+  fleet.world.run_for(30s);
+  value_of(fleet, fleet.agent(first).parts().local->deregister_service("web", {}));
+  fleet.world.run_for(15s);
+  CHECK(web_instances(fleet) == "c1:1 ");
+}
+
+TEST_CASE_METHOD(TwoClients, "a deregistration that is in flight at the exit arrives after a short outage",
+                 "[failover]") {
+  auto web = add(1, 0s);
+  fleet.world.run_for(1s);
+  fleet.world.set_link(machine, fleet.machine(first), {.min_delay = 100ms, .max_delay = 100ms});
+  const auto removing = node::Fleet::begin(web.deregister());
+  fleet.world.run_for(250ms);  // the read has returned
+  cut_off(first, 1s);
+  host.reset();
+  fleet.world.run_for(2s);
+  REQUIRE(web_instances(fleet) == "c1:1 ");
+  reconnect(first, 5s);
+  CHECK(web_instances(fleet).empty());
 }
 
 TEST_CASE_METHOD(TwoClients, "a failed registration leaves one with the same port alone", "[failover]") {

@@ -11,7 +11,7 @@ namespace discovery::api {
 
 /// Remote mode with the agents on these hosts.
 inline AgentOptions at_agents(const std::vector<std::string>& hosts) {
-  AgentOptions options{.mode = Mode::kRemote};
+  AgentOptions options{.mode = Mode::kRemote, .remote_urls = {}};
   for (const std::string& host : hosts) options.remote_urls.push_back("http://" + host + ":8500");
   return options;
 }
