@@ -33,10 +33,8 @@ Request register_request(const model::CheckSpec& spec) {
 }
 
 Request deregister_request(bool is_service, const std::string& id) {
-  Request request = put((is_service ? "/v1/agent/service/deregister/" : "/v1/agent/check/deregister/") +
-                        base::percent_encode(id));
-  request.must_not_arrive_late = false;  // after the program's exit, nothing else repeats it
-  return request;
+  return put((is_service ? "/v1/agent/service/deregister/" : "/v1/agent/check/deregister/") +
+             base::percent_encode(id));
 }
 
 Request maintenance_request(const std::string& service, bool enable, const std::string& reason) {

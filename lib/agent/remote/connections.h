@@ -51,13 +51,15 @@ struct AgentAddress {
 
 /// One request to the agent.
 struct Request {
-  http1::ClientRequest message{};     ///< its target begins with "/v1"; the host is filled in
-  bool repeatable = true;             ///< doing it twice is as good as doing it once
-  bool waits = false;                 ///< a blocking query, which may be answered much later
-  bool binds_session = false;         ///< creates a session that the agent may end when the connection closes
-  Duration timeout{};                 ///< for all of it; of one that waits, from when it has a connection
-  bool precedes_change = false;       ///< a read that a change depends on; Link::when_settled() waits for it
-  bool must_not_arrive_late = false;  ///< once it is given up, because it would undo later changes
+  http1::ClientRequest message{};  ///< its target begins with "/v1"; the host is filled in
+  bool repeatable = true;          ///< doing it twice is as good as doing it once
+  bool waits = false;              ///< a blocking query, which may be answered much later
+  bool binds_session = false;      ///< creates a session that the agent may end when the connection closes
+  Duration timeout{};              ///< for all of it; of one that waits, from when it has a connection
+  bool precedes_change = false;    ///< a read that a change depends on; Link::when_settled() waits for it
+  /// It could undo later changes, so it is not retransmitted after a timeout or a cancellation. At the
+  /// program's exit it still is, because nothing follows or repeats it.
+  bool must_not_arrive_late = false;
   /// Makes it a stream, which has a connection of its own outside of all limits: takes the body of a response
   /// with status 200 as it arrives, and returns whether to read on. It must not destroy the ticket.
   std::function<bool(std::string_view)> on_body{};
@@ -94,6 +96,8 @@ class Connections {
     virtual ~Ticket() = default;
     /// Whether the agent may have got it.
     virtual bool sent() const noexcept = 0;
+    /// Call before destroying it, unless the program is exiting; see Request::must_not_arrive_late.
+    virtual void give_up() = 0;
   };
 
   /// `urls` has at least one; `tls` may be null if none is https. All of it outlives this.

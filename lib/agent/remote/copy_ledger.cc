@@ -23,6 +23,7 @@ void CopyLedger::note_sent(const AgentAddress& agent, const std::string& id, con
   if (!is_enabled_) return;
   const auto [copy, is_new] = record(agent, id, token, claim.endpoint);
   copy.may_lack_lease |= claim.notes.empty();
+  if (claim.notes.empty()) copy.gone_from.clear();
   if (is_new || copy.check_at) copy.check_at = check_at;
   if (check_at) return;
   for_each_copy(id, [&](const AgentAddress&, Copy& each) {

@@ -121,6 +121,7 @@ void Link::tell_if_settled() {
 void Link::cancel(std::uint64_t id) {
   const auto found = calls_.find(id);
   if (found == calls_.end()) return;
+  found->second->ticket->give_up();
   const bool sent = found->second->ticket->sent();
   finish(id, {base::call_cancelled(), sent});
 }

@@ -11,6 +11,7 @@ constexpr Duration kLastMoment = std::chrono::milliseconds(500);
 /// How a request waits for busy programs to return connections.
 constexpr Duration kRefusalPause = std::chrono::milliseconds(50);
 constexpr int kMaxRefusals = 20;
+constexpr Duration kNoTimeout = std::chrono::hours(24 * 365 * 10);
 
 }  // namespace
 
@@ -150,7 +151,7 @@ void Connections::Sending::ask_on_bound() {
   if (Status status = encode(bound->request); !status.ok()) return fail(status);
   bound->busy = true;
   note_sent();
-  const http1::ClientLimits limits{.timeout = std::chrono::hours(24),
+  const http1::ClientLimits limits{.timeout = kNoTimeout,
                                    .max_body_bytes = pool_.options_.limits.max_answer_bytes};
   auto on_result = [this, bound, life = token()](Result<http1::ClientResponse> response) {
     bound->busy = false;
@@ -167,9 +168,9 @@ void Connections::Sending::ask() {
   if (Status status = encode(encoded_); !status.ok()) return fail(status);
   sent_before_ = sent_;
   note_sent();
-  const http1::ClientLimits limits{.timeout = left(),
-                                   .max_body_bytes = pool_.options_.limits.max_answer_bytes,
-                                   .discards_undelivered = request_.must_not_arrive_late};
+  // `timer_` ends the request while it still has its connection.
+  const http1::ClientLimits limits{.timeout = kNoTimeout,
+                                   .max_body_bytes = pool_.options_.limits.max_answer_bytes};
   if (request_.on_body) connection_->on_body(request_.on_body);
   connection_->round_trip(
       encoded_, limits, [this](Result<http1::ClientResponse> response) { on_response(std::move(response)); });
@@ -263,7 +264,13 @@ void Connections::Sending::fail_too_long() {
                                       std::to_string(pool_.options_.limits.max_answer_bytes) + " bytes"});
 }
 
+void Connections::Sending::give_up() {
+  if (request_.must_not_arrive_late && connection_ && connection_->open())
+    connection_->discard_undelivered_on_close();
+}
+
 void Connections::Sending::end(Ending&& ending) {
+  give_up();
   if (Lane& lane = pool_.lane(request_); list_ == &lane.active)
     lane.stalled = ending.response.status().code() == Code::kDeadlineExceeded;
   if (!ending.response.ok()) avoid_if_probed();

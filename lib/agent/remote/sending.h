@@ -22,6 +22,7 @@ class Connections::Sending final : public Ticket {
   ~Sending() override { leave(); }
 
   bool sent() const noexcept override { return sent_; }
+  void give_up() override;
   /// Whether it awaits the response of an agent that is no longer in use, and may be sent again.
   bool is_stranded() const noexcept {
     return connection_ && agent_ != pool_.current_ &&

@@ -13,7 +13,7 @@ namespace {
 /// For requests that no caller waits for. Longer than an agent waits for a leader.
 constexpr Duration kStepTimeout = std::chrono::seconds(10);
 constexpr Duration kShortestStepTimeout = std::chrono::seconds(1);
-/// How long after its timeout a request is still expected to take effect. Linux retransmits it for 54 s.
+/// How long after its timeout a request may still come out of a proxy.
 constexpr Duration kLateWindow = std::chrono::minutes(1);
 /// How long a removal is repeated while its token is refused.
 constexpr Duration kRefusedRemovalLimit = std::chrono::hours(1);
@@ -86,7 +86,8 @@ void ServiceReconciler::note_registration(const Status& status, const std::strin
   for (std::size_t i = 0; i < sent_to_.size() - (is_refused ? 1 : 0); ++i)
     copies_.note_sent(sent_to_[i], id_, token, claim, check_at);
   if (!status.ok()) return;
-  const bool has_moved = std::exchange(home_, sent_to_.back()) != sent_to_.back();
+  const bool has_moved = home_ != AgentAddress() && home_ != sent_to_.back();
+  home_ = sent_to_.back();
   copies_.note_accepted(home_, id_, token, claim);
   // The next move needs to know the site, and this agent may be unreachable by then.
   const CopyLedger::Copy* const copy = copies_.find(home_, id_);
@@ -154,7 +155,6 @@ void ServiceReconciler::remove(const Call& call, Done done) {
 void ServiceReconciler::deregister(const Call& call, Next next) {
   auto end = [this, next = std::move(next)](const Status& result) mutable {
     const Status status = result.code() == Code::kNotFound ? Status() : result;
-    if (status.code() == Code::kUnknownOutcome) removal_expected_until_ = now() + kLateWindow;
     if (status.ok()) copies_.note_removed(sent_to_.back(), id_);
     remover_.remove_everywhere(id_);
     if (status.ok() || (base::is_rejection(status) && now() - *removing_since_ > kRefusedRemovalLimit))
@@ -231,7 +231,6 @@ void ServiceReconciler::reconcile() {
   const Call patient{.token = token_, .timeout = kStepTimeout};
   if (recheck_at_ && now() >= *recheck_at_) {
     recheck_at_.reset();
-    if (now() < removal_expected_until_) recheck_at_ = now() + kStepTimeout;
     if (std::exchange(undo_again_, false) && desired_) desired_->register_again();
     needs_read_ = true;
     if (!desired_ && !removing_since_ && !claim_.notes.empty()) removing_since_ = now();

@@ -157,10 +157,7 @@ ClientConnection::ClientConnection(env::Env& env, std::unique_ptr<env::Stream> s
       stream_(std::move(stream)),
       pool_(buffers != nullptr ? *buffers : own_pool_) {}
 
-ClientConnection::~ClientConnection() {
-  if (done_ && limits_.discards_undelivered) stream_->discard_undelivered_on_close();
-  in_.release(pool_);
-}
+ClientConnection::~ClientConnection() { in_.release(pool_); }
 
 void ClientConnection::round_trip(const EncodedRequest& request, const ClientLimits& limits, Done done) {
   limits_ = limits;
@@ -316,7 +313,6 @@ void ClientConnection::end(Result<ClientResponse> result, bool keeps_open) {
   if (keeps_open && !writing_ && in_.empty()) {
     read();  // so that the server's closing is seen
   } else {
-    if (limits_.discards_undelivered) stream_->discard_undelivered_on_close();
     stream_.reset();
   }
   Done done = std::move(done_);

@@ -46,8 +46,6 @@ struct ClientLimits {
   /// The body is only for display: once the head has arrived the request succeeds, even if the body is
   /// malformed, cut off or late. A gzip body is decompressed.
   bool best_effort_body = false;
-  /// If the request is given up, what the server has not received is not retransmitted.
-  bool discards_undelivered = false;
 };
 
 /// A request as it goes over the wire.
@@ -129,6 +127,8 @@ class ClientConnection {
   bool open() const noexcept { return stream_ != nullptr; }
   /// REQUIRES: open().
   const env::Endpoint& remote() const { return stream_->remote(); }
+  /// See env::Stream. REQUIRES: open().
+  void discard_undelivered_on_close() { stream_->discard_undelivered_on_close(); }
   /// Whether any byte has come of the answer to the latest request.
   bool heard() const noexcept { return heard_; }
   /// Says what to do when the server closes the connection while nothing is under way.

@@ -384,10 +384,10 @@ TEST_CASE_METHOD(OddWorld, "an agent that never shows a service is not flooded a
   spec.service.name = "web";
   agent.register_service(spec, {}).then([](const Result<Unit>&) {});
   world.run_for(5s);
-  REQUIRE(count("/service/register") == 2);  // again after the read that should confirm it
+  REQUIRE(count("/service/register") == 1);
   world.block(client, first);
   world.run_for(20s);
-  CHECK(count("/service/register") > 2);
+  CHECK(count("/service/register") > 1);
   CHECK(count("/service/register") < 10);
 }
 

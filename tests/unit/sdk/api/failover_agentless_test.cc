@@ -106,23 +106,18 @@ TEST_CASE("the copy of a released service is removed from an agentless server", 
   CHECK(web_instances(fleet).empty());
 }
 
-TEST_CASE("a move from an agent to an agentless server inherits no check and no maintenance mode",
-          "[failover]") {
-  const bool is_own = GENERATE(false, true);
-  CAPTURE(is_own);
+TEST_CASE("a move back to an agentless server restores no old check and no maintenance mode", "[failover]") {
   node::Fleet fleet(1, 1, [](agent::Config& config) { config.agentless.enabled = config.server; });
   env::SimEnv& client = fleet.machine(fleet.add("c1"));
   fleet.world.run_for(30s);
   env::SimEnv& machine = fleet.world.add_env("host");
   const FleetHost host(machine, at_agents({"s1", "c1"}));
-  std::optional<FleetHost> other(std::in_place, fleet.world.add_env("other"), at_agents({"s1"}));
   ServiceSpec earlier = web_service(1, 0s);
   earlier.checks.push_back({.probe = TtlCheck{20s}});
-  auto web = value_of(fleet, (is_own ? host : *other).registry().add(earlier));
+  auto web = value_of(fleet, host.registry().add(earlier));
   value_of(fleet, web.set_maintenance(true));
   web.release();
   fleet.world.run_for(1s);
-  other.reset();
   fleet.world.block(machine, fleet.machine(0));
   fleet.world.run_for(40s);
   web = value_of(fleet, host.registry().add(web_service(2, 0s), {.timeout = 1min}));

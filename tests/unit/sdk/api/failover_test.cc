@@ -5,6 +5,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <stop_token>
 #include <string>
 
 #include <catch2/catch.hpp>
@@ -283,7 +284,8 @@ TEST_CASE_METHOD(TwoClients, "a repeated call removes a failed registration that
   CHECK(web_instances(fleet) == "c2:1 ");
 }
 
-TEST_CASE_METHOD(TwoClients, "a service returns if an earlier deregistration arrives late", "[failover]") {
+TEST_CASE_METHOD(TwoClients, "a deregistration that has timed out does not arrive after the outage",
+                 "[failover]") {
   host.emplace(machine, at_agents({fleet.machine(first).address()}));
   auto web = add(1, 0s);
   fleet.world.set_link(machine, fleet.machine(first), {.min_delay = 100ms, .max_delay = 100ms});
@@ -292,27 +294,45 @@ TEST_CASE_METHOD(TwoClients, "a service returns if an earlier deregistration arr
   cut_off(first, 0s);
   REQUIRE(fleet.eventually([&] { return removing->has_value(); }));
   REQUIRE((*removing)->status().code() == Code::kUnknownOutcome);
-  reconnect(first, 20s);
-  web = add(1, 0s);
-  fleet.world.run_for(30s);
-  value_of(fleet, fleet.agent(first).parts().local->deregister_service("web", {}));
-  fleet.world.run_for(15s);
+  fleet.world.pause(machine, 1min);  // so that it does not repeat the request
+  reconnect(first, 30s);
+  CHECK(web_instances(fleet) == "c1:1 ");
+  fleet.world.run_for(1min);
+  CHECK(web_instances(fleet).empty());
+}
+
+TEST_CASE_METHOD(TwoClients, "a cancelled registration does not arrive after the outage", "[failover]") {
+  const auto web = add(1, 0s);
+  fleet.world.run_for(1s);
+  cut_off(first, 0s);
+  std::stop_source stop;
+  ServiceSpec other = web_service(3, 0s);
+  other.id = "other";
+  const auto adding = node::Fleet::begin(host->registry().add(other, {.stop = stop.get_token()}));
+  fleet.world.run_for(500ms);
+  stop.request_stop();
+  fleet.world.run_for(100ms);
+  fleet.world.pause(machine, 1min);
+  reconnect(first, 30s);
   CHECK(web_instances(fleet) == "c1:1 ");
 }
 
-TEST_CASE_METHOD(TwoClients, "a deregistration that is in flight at the exit arrives after a short outage",
+TEST_CASE_METHOD(TwoClients, "a change that is in flight at the exit arrives after a short outage",
                  "[failover]") {
+  const bool deregisters = GENERATE(false, true);
+  CAPTURE(deregisters);
   auto web = add(1, 0s);
   fleet.world.run_for(1s);
   fleet.world.set_link(machine, fleet.machine(first), {.min_delay = 100ms, .max_delay = 100ms});
-  const auto removing = node::Fleet::begin(web.deregister());
+  const auto changing = node::Fleet::begin(deregisters ? web.deregister() : web.set_maintenance(true));
   fleet.world.run_for(250ms);  // the read has returned
+  web.release();
   cut_off(first, 1s);
   host.reset();
   fleet.world.run_for(2s);
   REQUIRE(web_instances(fleet) == "c1:1 ");
   reconnect(first, 5s);
-  CHECK(web_instances(fleet).empty());
+  CHECK(web_instances(fleet) == (deregisters ? "" : "c1:1 _service_maintenance:web "));
 }
 
 TEST_CASE_METHOD(TwoClients, "a failed registration leaves one with the same port alone", "[failover]") {
