@@ -16,7 +16,6 @@ Request put(std::string target, std::string body = {}) {
   request.message.method = "PUT";
   request.message.target = std::move(target);
   request.message.body = std::move(body);
-  request.must_not_arrive_late = true;
   return request;
 }
 
@@ -25,7 +24,9 @@ Request put(std::string target, std::string body = {}) {
 Request register_request(const model::ServiceSpec& spec) {
   std::string target = "/v1/agent/service/register";
   if (spec.replace_existing_checks) target += "?replace-existing-checks=true";
-  return put(std::move(target), service_body(spec));
+  Request request = put(std::move(target), service_body(spec));
+  request.must_not_arrive_late = true;
+  return request;
 }
 
 Request register_request(const model::CheckSpec& spec) {

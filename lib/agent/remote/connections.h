@@ -57,8 +57,8 @@ struct Request {
   bool binds_session = false;      ///< creates a session that the agent may end when the connection closes
   Duration timeout{};              ///< for all of it; of one that waits, from when it has a connection
   bool precedes_change = false;    ///< a read that a change depends on; Link::when_settled() waits for it
-  /// It could undo later changes, so it is not retransmitted after a timeout or a cancellation. At the
-  /// program's exit it still is, because nothing follows or repeats it.
+  /// It is not retransmitted after a timeout or a cancellation. Not for a request that should take effect
+  /// even if the program exits before it can repeat it.
   bool must_not_arrive_late = false;
   /// Makes it a stream, which has a connection of its own outside of all limits: takes the body of a response
   /// with status 200 as it arrives, and returns whether to read on. It must not destroy the ticket.
@@ -96,7 +96,7 @@ class Connections {
     virtual ~Ticket() = default;
     /// Whether the agent may have got it.
     virtual bool sent() const noexcept = 0;
-    /// Call before destroying it, unless the program is exiting; see Request::must_not_arrive_late.
+    /// Call before destroying it to cancel the request; see Request::must_not_arrive_late.
     virtual void give_up() = 0;
   };
 

@@ -59,6 +59,7 @@ void CopyRemover::forget_agents() {
     const auto oldest =
         std::ranges::min_element(holders_, {}, [](const auto& each) { return each.second.used_at; });
     allow_exit(oldest->second);
+    if (oldest->second.request) oldest->second.request->give_up();
     ledger_.forget(oldest->first);
     holders_.erase(oldest);
   }
@@ -129,7 +130,9 @@ void CopyRemover::on_read(const AgentAddress& agent, const std::string& id, cons
   } else if (intent == Intent::kAtAgentInUse && !ledger_.was_read(in_use(), id)) {
     services_.verify(id);  // the next pass knows whether the registration is shared
   } else {
-    return send(agent, copy->token, deregister_request(true, id),
+    Request removal = deregister_request(true, id);
+    removal.must_not_arrive_late = true;  // the service may move back
+    return send(agent, copy->token, std::move(removal),
                 std::bind_front(&CopyRemover::on_removed, this, agent, id));
   }
   remove_next(agent, id);

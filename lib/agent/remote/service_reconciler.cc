@@ -13,7 +13,7 @@ namespace {
 /// For requests that no caller waits for. Longer than an agent waits for a leader.
 constexpr Duration kStepTimeout = std::chrono::seconds(10);
 constexpr Duration kShortestStepTimeout = std::chrono::seconds(1);
-/// How long after its timeout a request may still come out of a proxy.
+/// How long after its timeout a request may still arrive. Linux retransmits it for 54 s.
 constexpr Duration kLateWindow = std::chrono::minutes(1);
 /// How long a removal is repeated while its token is refused.
 constexpr Duration kRefusedRemovalLimit = std::chrono::hours(1);
@@ -74,6 +74,7 @@ void ServiceReconciler::on_added(model::ServiceSpec spec, const std::string& tok
   desired_.emplace(std::move(spec), now());
   owner_ = Owner::kSelf;
   keeps_copy_ = false;
+  if (now() < removal_expected_until_) recheck_at_ = now() + kStepTimeout;
 }
 
 void ServiceReconciler::note_registration(const Status& status, const std::string& token,
@@ -155,6 +156,7 @@ void ServiceReconciler::remove(const Call& call, Done done) {
 void ServiceReconciler::deregister(const Call& call, Next next) {
   auto end = [this, next = std::move(next)](const Status& result) mutable {
     const Status status = result.code() == Code::kNotFound ? Status() : result;
+    if (status.code() == Code::kUnknownOutcome) removal_expected_until_ = now() + kLateWindow;
     if (status.ok()) copies_.note_removed(sent_to_.back(), id_);
     remover_.remove_everywhere(id_);
     if (status.ok() || (base::is_rejection(status) && now() - *removing_since_ > kRefusedRemovalLimit))
@@ -231,6 +233,8 @@ void ServiceReconciler::reconcile() {
   const Call patient{.token = token_, .timeout = kStepTimeout};
   if (recheck_at_ && now() >= *recheck_at_) {
     recheck_at_.reset();
+    if (now() < removal_expected_until_)
+      recheck_at_ = desired_ ? now() + kStepTimeout : removal_expected_until_;
     if (std::exchange(undo_again_, false) && desired_) desired_->register_again();
     needs_read_ = true;
     if (!desired_ && !removing_since_ && !claim_.notes.empty()) removing_since_ = now();

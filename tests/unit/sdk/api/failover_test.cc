@@ -284,21 +284,29 @@ TEST_CASE_METHOD(TwoClients, "a repeated call removes a failed registration that
   CHECK(web_instances(fleet) == "c2:1 ");
 }
 
-TEST_CASE_METHOD(TwoClients, "a deregistration that has timed out does not arrive after the outage",
+TEST_CASE_METHOD(TwoClients,
+                 "a deregistration that has timed out still arrives, and a later add() survives it",
                  "[failover]") {
+  const bool exits = GENERATE(false, true);
+  CAPTURE(exits);
   host.emplace(machine, at_agents({fleet.machine(first).address()}));
   auto web = add(1, 0s);
   fleet.world.set_link(machine, fleet.machine(first), {.min_delay = 100ms, .max_delay = 100ms});
-  const auto removing = node::Fleet::begin(web.deregister());
-  fleet.world.run_for(250ms);  // the read has returned
+  const auto removing = node::Fleet::begin(web.drain(0s));
+  while (!web_instances(fleet).contains("maintenance")) fleet.world.run_for(1ms);
+  fleet.world.run_for(350ms);  // that response and the next read have returned
   cut_off(first, 0s);
   REQUIRE(fleet.eventually([&] { return removing->has_value(); }));
   REQUIRE((*removing)->status().code() == Code::kUnknownOutcome);
-  fleet.world.pause(machine, 1min);  // so that it does not repeat the request
-  reconnect(first, 30s);
-  CHECK(web_instances(fleet) == "c1:1 ");
-  fleet.world.run_for(1min);
+  if (exits) host.reset();
+  reconnect(first, 20s);
   CHECK(web_instances(fleet).empty());
+  if (exits) return;
+  web = add(1, 0s);
+  fleet.world.run_for(30s);
+  value_of(fleet, fleet.agent(first).parts().local->deregister_service("web", {}));  // as if from a proxy
+  fleet.world.run_for(11s);
+  CHECK(web_instances(fleet) == "c1:1 ");
 }
 
 TEST_CASE_METHOD(TwoClients, "a cancelled registration does not arrive after the outage", "[failover]") {
