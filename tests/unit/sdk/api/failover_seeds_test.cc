@@ -110,7 +110,8 @@ class MovingService {
       Result<Registration> added = result_of(fleet_, host_->registry().add(spec, {.timeout = 2s}));
       if (!added.ok()) return added.status();
       web_ = *std::move(added);
-      return Status();
+      // An agent that has restarted may have the check as critical, and a registration keeps that status.
+      return spec.checks.empty() ? Status() : web_.report(Health::kPassing);
     });
     is_registered_ = true;
     is_in_maintenance_ = false;
