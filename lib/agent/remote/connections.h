@@ -17,6 +17,7 @@
 #include <discovery/status.h>
 #include <discovery/types.h>
 
+#include "lib/agent/remote/abandoned_changes.h"
 #include "lib/agent/remote/call_window.h"
 #include "lib/agent/remote/connector.h"
 #include "lib/agent/remote/multiplexer.h"
@@ -60,6 +61,8 @@ struct Request {
   /// It is not retransmitted after a timeout or a cancellation. Not for a request that should take effect
   /// even if the program exits before it can repeat it.
   bool must_not_arrive_late = false;
+  /// The ID of the service that it changes. Sending it discards that service's AbandonedChanges.
+  std::string service{};
   /// Makes it a stream, which has a connection of its own outside of all limits: takes the body of a response
   /// with status 200 as it arrives, and returns whether to read on. It must not destroy the ticket.
   std::function<bool(std::string_view)> on_body{};
@@ -96,7 +99,8 @@ class Connections {
     virtual ~Ticket() = default;
     /// Whether the agent may have got it.
     virtual bool sent() const noexcept = 0;
-    /// Call before destroying it to cancel the request; see Request::must_not_arrive_late.
+    /// Call before destroying it to cancel the request; see Request::must_not_arrive_late and
+    /// AbandonedChanges.
     virtual void give_up() = 0;
   };
 
@@ -139,6 +143,8 @@ class Connections {
   const ServerUrl& url(const AgentAddress& agent) const { return urls_.at(agent.url); }
   /// Separate connections to one agent, without failover.
   std::unique_ptr<Connections> to(const AgentAddress& agent) const;
+  /// See AbandonedChanges::discard().
+  void discard_abandoned(const std::string& service) { abandoned_.discard(service); }
   /// Says what to do when the agent closes a connection that nobody uses.
   void on_idle_closed(UniqueFunction<void()> closed) { idle_closed_ = std::move(closed); }
   /// How many connections are open and used by nobody.
@@ -217,6 +223,7 @@ class Connections {
   std::optional<Duration> crowding_logged_at_;
   std::list<Idle> idle_;  // the latest used last
   std::list<Bound> bound_;
+  AbandonedChanges abandoned_{env_};
   UniqueFunction<void()> idle_closed_;
   UniqueFunction<void()> moved_;
   std::unique_ptr<env::Timer> turns_;

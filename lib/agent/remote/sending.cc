@@ -151,7 +151,7 @@ void Connections::Sending::ask_on_bound() {
   if (Status status = encode(bound->request); !status.ok()) return fail(status);
   bound->busy = true;
   note_sent();
-  const http1::ClientLimits limits{.timeout = kNoTimeout,
+  const http1::ClientLimits limits{.timeout = std::chrono::hours(24),
                                    .max_body_bytes = pool_.options_.limits.max_answer_bytes};
   auto on_result = [this, bound, life = token()](Result<http1::ClientResponse> response) {
     bound->busy = false;
@@ -168,12 +168,12 @@ void Connections::Sending::ask() {
   if (Status status = encode(encoded_); !status.ok()) return fail(status);
   sent_before_ = sent_;
   note_sent();
+  if (!request_.service.empty()) pool_.abandoned_.discard(request_.service);
   // `timer_` ends the request while it still has its connection.
   const http1::ClientLimits limits{.timeout = kNoTimeout,
                                    .max_body_bytes = pool_.options_.limits.max_answer_bytes};
   if (request_.on_body) connection_->on_body(request_.on_body);
-  connection_->round_trip(
-      encoded_, limits, [this](Result<http1::ClientResponse> response) { on_response(std::move(response)); });
+  connection_->round_trip(encoded_, limits, lifetime_.guard(std::bind_front(&Sending::on_response, this)));
 }
 
 void Connections::Sending::on_response(Result<http1::ClientResponse> response) {
@@ -265,8 +265,10 @@ void Connections::Sending::fail_too_long() {
 }
 
 void Connections::Sending::give_up() {
-  if (request_.must_not_arrive_late && connection_ && connection_->open())
-    connection_->discard_undelivered_on_close();
+  if (!connection_ || !connection_->open()) return;
+  if (request_.must_not_arrive_late) return connection_->discard_undelivered_on_close();
+  if (request_.service.empty() || !sent_) return;
+  pool_.abandoned_.keep(request_.service, std::move(encoded_), std::move(connection_));
 }
 
 void Connections::Sending::end(Ending&& ending) {

@@ -13,7 +13,7 @@ namespace {
 /// For requests that no caller waits for. Longer than an agent waits for a leader.
 constexpr Duration kStepTimeout = std::chrono::seconds(10);
 constexpr Duration kShortestStepTimeout = std::chrono::seconds(1);
-/// How long after its timeout a request may still arrive. Linux retransmits it for 54 s.
+/// How long after its timeout a proxy may still deliver a request. Linux retransmits it for 54 s.
 constexpr Duration kLateWindow = std::chrono::minutes(1);
 /// How long a removal is repeated while its token is refused.
 constexpr Duration kRefusedRemovalLimit = std::chrono::hours(1);
@@ -293,6 +293,9 @@ void ServiceReconciler::on_read(ObservedService seen) {
   successor_ = owner_ == Owner::kSuccessor ? std::optional(Successor{agent, seen.endpoint}) : std::nullopt;
   owner_ == Owner::kSelf ? copies_.note_read(agent, id_, token_, claim_, seen)
                          : copies_.note_absent(agent, id_, seen);
+  // No change follows that would discard the earlier ones.
+  if (owner_ == Owner::kSuccessor || owner_ == Owner::kPredecessor)
+    link_.connections().discard_abandoned(id_);
   if (!desired_) return;
   if (changed && owner_ == Owner::kSuccessor) log_successor(seen);
   if (changed && owner_ == Owner::kNobody) log(Level::kInfo, "the agent has lost it; registering it again");
@@ -331,6 +334,7 @@ void ServiceReconciler::log_successor(const ObservedService& seen) const {
 }
 
 void ServiceReconciler::write(Request request, const Call& call, Next next) {
+  request.service = id_;
   send(std::move(request), call, [this, next = std::move(next)](const Ending& ending) mutable {
     const Status status = change_result(ending);
     needs_read_ |= !status.ok();

@@ -133,7 +133,7 @@ class ServiceReconciler final : private Link::Observer {
   bool was_down_ = false;
   /// A request without a response may still arrive, or a successor may have gone.
   std::optional<Duration> recheck_at_;
-  /// A deregistration without a response may still remove the next registration, so rechecks continue.
+  /// A deregistration that a proxy holds may still remove the next registration, so rechecks continue.
   Duration removal_expected_until_{};
   std::list<QueuedCall> calls_;
   Done waiter_;

@@ -73,7 +73,7 @@ class Stream {
   /// that have no socket on this thread.
   virtual bool has_pending_input() { return false; }
   /// Makes closing reset the connection if the peer has not acknowledged all bytes. Otherwise TCP keeps
-  /// retransmitting them, for about a minute on Linux. Only for the streams of Env::connect().
+  /// retransmitting them, for about a minute on Linux. Only for Env::connect()'s streams, and TLS above them.
   virtual void discard_undelivered_on_close() {}
 
   static constexpr std::size_t kMaxPieces = 4;

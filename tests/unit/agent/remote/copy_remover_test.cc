@@ -134,6 +134,23 @@ TEST_CASE("an exit right after a move removes the copies at the previous agent")
   CHECK(it.counts() == "0 0");
 }
 
+TEST_CASE("the removal of a copy is not retransmitted after its timeout") {
+  const bool times_out = GENERATE(false, true);
+  CAPTURE(times_out);
+  TwoAgents it;
+  it.add("web");
+  it.switch_name(it.machine, it.other_machine);
+  it.simulation.set_link(it.client, it.machine, {.min_delay = 100ms, .max_delay = 100ms});
+  REQUIRE(it.wait_for(it.remote->deregister_service("web", {})).ok());
+  it.simulation.run_for(450ms);  // it has connected, and the read has returned
+  it.simulation.block(it.client, it.machine);
+  it.simulation.run_for(times_out ? Limits().pulse_timeout : 100ms);
+  it.remote.reset();
+  it.simulation.unblock(it.client, it.machine);
+  it.simulation.run_for(5s);
+  CHECK(it.counts() == (times_out ? "1 0" : "0 0"));
+}
+
 TEST_CASE("an exit waits only briefly for an agent that has just fallen silent") {
   TwoAgents it;
   it.add("web");

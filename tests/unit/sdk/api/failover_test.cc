@@ -5,41 +5,15 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <stop_token>
 #include <string>
 
 #include <catch2/catch.hpp>
 
+#include "tests/unit/sdk/api/two_clients.h"
 #include "tests/unit/sdk/api/web_instances.h"
 
 namespace discovery::api {
 namespace {
-
-AgentOptions at_two_clients() { return at_agents({"c1", "c2"}); }
-
-/// A program with the URLs of two client agents.
-struct TwoClients {
-  TwoClients() {
-    fleet.world.run_for(30s);
-    host.emplace(machine, at_two_clients());
-  }
-  Registration add(std::uint16_t port, Duration lease) {
-    return value_of(fleet, host->registry().add(web_service(port, lease)));
-  }
-  void cut_off(std::size_t agent, Duration then) {
-    fleet.world.block(machine, fleet.machine(agent));
-    fleet.world.run_for(then);
-  }
-  void reconnect(std::size_t agent, Duration then) {
-    fleet.world.unblock(machine, fleet.machine(agent));
-    fleet.world.run_for(then);
-  }
-
-  node::Fleet fleet{1, 1};
-  const std::size_t first = fleet.add("c1"), second = fleet.add("c2");
-  env::SimEnv& machine = fleet.world.add_env("host");
-  std::optional<FleetHost> host;
-};
 
 TEST_CASE_METHOD(TwoClients, "a move back replaces the copy that has missed a change", "[failover]") {
   const std::string change = GENERATE("port", "registration", "maintenance", "lease");
@@ -245,18 +219,6 @@ TEST_CASE_METHOD(TwoClients, "a timeout at one of an agent's two URLs interrupts
         }) <= (lease == 0s ? 1 : 0));
 }
 
-TEST_CASE_METHOD(TwoClients, "a registration that has timed out does not arrive after the outage",
-                 "[failover]") {
-  host.emplace(machine, at_agents({fleet.machine(first).address()}));
-  auto web = add(1, 0s);
-  value_of(fleet, web.deregister());
-  cut_off(first, 0s);
-  REQUIRE(code_of(fleet, host->registry().add(web_service(3, 0s), {.timeout = 1s})) == "unknown_outcome");
-  fleet.world.run_for(5s);
-  reconnect(first, 1min);
-  CHECK(web_instances(fleet).empty());
-}
-
 TEST_CASE_METHOD(TwoClients, "a failed registration that never arrived does not claim a later one",
                  "[failover]") {
   fleet.world.run_for(1s);
@@ -282,65 +244,6 @@ TEST_CASE_METHOD(TwoClients, "a repeated call removes a failed registration that
   const auto web = add(1, 0s);
   reconnect(first, 30s);
   CHECK(web_instances(fleet) == "c2:1 ");
-}
-
-TEST_CASE_METHOD(TwoClients,
-                 "a deregistration that has timed out still arrives, and a later add() survives it",
-                 "[failover]") {
-  const bool exits = GENERATE(false, true);
-  CAPTURE(exits);
-  host.emplace(machine, at_agents({fleet.machine(first).address()}));
-  auto web = add(1, 0s);
-  fleet.world.set_link(machine, fleet.machine(first), {.min_delay = 100ms, .max_delay = 100ms});
-  const auto removing = node::Fleet::begin(web.drain(0s));
-  while (!web_instances(fleet).contains("maintenance")) fleet.world.run_for(1ms);
-  fleet.world.run_for(350ms);  // that response and the next read have returned
-  cut_off(first, 0s);
-  REQUIRE(fleet.eventually([&] { return removing->has_value(); }));
-  REQUIRE((*removing)->status().code() == Code::kUnknownOutcome);
-  if (exits) host.reset();
-  reconnect(first, 20s);
-  CHECK(web_instances(fleet).empty());
-  if (exits) return;
-  web = add(1, 0s);
-  fleet.world.run_for(30s);
-  value_of(fleet, fleet.agent(first).parts().local->deregister_service("web", {}));  // as if from a proxy
-  fleet.world.run_for(11s);
-  CHECK(web_instances(fleet) == "c1:1 ");
-}
-
-TEST_CASE_METHOD(TwoClients, "a cancelled registration does not arrive after the outage", "[failover]") {
-  const auto web = add(1, 0s);
-  fleet.world.run_for(1s);
-  cut_off(first, 0s);
-  std::stop_source stop;
-  ServiceSpec other = web_service(3, 0s);
-  other.id = "other";
-  const auto adding = node::Fleet::begin(host->registry().add(other, {.stop = stop.get_token()}));
-  fleet.world.run_for(500ms);
-  stop.request_stop();
-  fleet.world.run_for(100ms);
-  fleet.world.pause(machine, 1min);
-  reconnect(first, 30s);
-  CHECK(web_instances(fleet) == "c1:1 ");
-}
-
-TEST_CASE_METHOD(TwoClients, "a change that is in flight at the exit arrives after a short outage",
-                 "[failover]") {
-  const bool deregisters = GENERATE(false, true);
-  CAPTURE(deregisters);
-  auto web = add(1, 0s);
-  fleet.world.run_for(1s);
-  fleet.world.set_link(machine, fleet.machine(first), {.min_delay = 100ms, .max_delay = 100ms});
-  const auto changing = node::Fleet::begin(deregisters ? web.deregister() : web.set_maintenance(true));
-  fleet.world.run_for(250ms);  // the read has returned
-  web.release();
-  cut_off(first, 1s);
-  host.reset();
-  fleet.world.run_for(2s);
-  REQUIRE(web_instances(fleet) == "c1:1 ");
-  reconnect(first, 5s);
-  CHECK(web_instances(fleet) == (deregisters ? "" : "c1:1 _service_maintenance:web "));
 }
 
 TEST_CASE_METHOD(TwoClients, "a failed registration leaves one with the same port alone", "[failover]") {
