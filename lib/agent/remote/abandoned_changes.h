@@ -2,20 +2,22 @@
 
 #include <chrono>
 #include <cstddef>
+#include <functional>
 #include <list>
 #include <memory>
 #include <string>
 
 #include <discovery/types.h>
 
+#include "lib/agent/remote/agent_address.h"
 #include "lib/foundation/env/env.h"
 #include "lib/net/http1/client.h"
 
 namespace discovery::remote {
 
-/// The connections of changes that have timed out or were cancelled. TCP would keep retransmitting such a
-/// change after a close, and it could undo a later one. While the connection is open, a reset can still
-/// prevent that. The destructor closes normally, because a program that exits cannot repeat its changes.
+/// The connections of changes that have timed out or were cancelled. TCP keeps retransmitting such a change,
+/// so it could undo a later one. They are half-closed: the agent sees an ordinary close, but a reset can
+/// still end the retransmission. The destructor resets none, because a program that exits cannot repeat them.
 ///
 /// Threads: the loop's. Blocks: never.
 class AbandonedChanges {
@@ -28,19 +30,24 @@ class AbandonedChanges {
   AbandonedChanges(const AbandonedChanges&) = delete;
   AbandonedChanges& operator=(const AbandonedChanges&) = delete;
 
-  /// `connection` may still be writing `request`. REQUIRES: `service` has no other change here.
-  void keep(const std::string& service, http1::EncodedRequest request,
+  /// `connection` may still be writing `request`. REQUIRES: it is open.
+  void keep(std::string service, AgentAddress agent, http1::EncodedRequest request,
             std::unique_ptr<http1::ClientConnection> connection);
-  /// Closes the connection of the service's change, if any, and stops its retransmission.
-  void discard(const std::string& service);
+  /// Ends the retransmission of the service's changes to the agents that match.
+  void discard(const std::string& service, const std::function<bool(const AgentAddress&)>& matches);
 
  private:
   struct Change {
     std::string service;
+    AgentAddress agent;
     http1::EncodedRequest request;
     std::unique_ptr<http1::ClientConnection> connection;
     std::unique_ptr<env::Timer> expiry;
   };
+  using Position = std::list<Change>::iterator;
+
+  /// Returns the next position.
+  Position discard(Position change);
 
   env::Env& env_;
   std::list<Change> changes_;  // the oldest first

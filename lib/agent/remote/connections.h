@@ -1,7 +1,6 @@
 #pragma once
 
 #include <array>
-#include <compare>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -18,6 +17,7 @@
 #include <discovery/types.h>
 
 #include "lib/agent/remote/abandoned_changes.h"
+#include "lib/agent/remote/agent_address.h"
 #include "lib/agent/remote/call_window.h"
 #include "lib/agent/remote/connector.h"
 #include "lib/agent/remote/multiplexer.h"
@@ -42,14 +42,6 @@ enum class Traffic : std::uint8_t {
   kProbe,         ///< whether the agent is alive, and which it is
 };
 
-/// Identifies an agent: one address of one URL.
-struct AgentAddress {
-  std::size_t url = 0;    ///< its position among the URLs
-  std::string address{};  ///< empty: whichever the URL leads to
-
-  auto operator<=>(const AgentAddress&) const = default;
-};
-
 /// One request to the agent.
 struct Request {
   http1::ClientRequest message{};  ///< its target begins with "/v1"; the host is filled in
@@ -61,7 +53,7 @@ struct Request {
   /// It is not retransmitted after a timeout or a cancellation. Not for a request that should take effect
   /// even if the program exits before it can repeat it.
   bool must_not_arrive_late = false;
-  /// The ID of the service that it changes. Sending it discards that service's AbandonedChanges.
+  /// The ID of the service that it changes. Sending it discards that service's AbandonedChanges at its agent.
   std::string service{};
   /// Makes it a stream, which has a connection of its own outside of all limits: takes the body of a response
   /// with status 200 as it arrives, and returns whether to read on. It must not destroy the ticket.
@@ -143,8 +135,7 @@ class Connections {
   const ServerUrl& url(const AgentAddress& agent) const { return urls_.at(agent.url); }
   /// Separate connections to one agent, without failover.
   std::unique_ptr<Connections> to(const AgentAddress& agent) const;
-  /// See AbandonedChanges::discard().
-  void discard_abandoned(const std::string& service) { abandoned_.discard(service); }
+  AbandonedChanges& abandoned() noexcept { return abandoned_; }
   /// Says what to do when the agent closes a connection that nobody uses.
   void on_idle_closed(UniqueFunction<void()> closed) { idle_closed_ = std::move(closed); }
   /// How many connections are open and used by nobody.

@@ -168,7 +168,8 @@ void Connections::Sending::ask() {
   if (Status status = encode(encoded_); !status.ok()) return fail(status);
   sent_before_ = sent_;
   note_sent();
-  if (!request_.service.empty()) pool_.abandoned_.discard(request_.service);
+  if (!request_.service.empty())
+    pool_.abandoned_.discard(request_.service, [this](const AgentAddress& agent) { return agent == agent_; });
   // `timer_` ends the request while it still has its connection.
   const http1::ClientLimits limits{.timeout = kNoTimeout,
                                    .max_body_bytes = pool_.options_.limits.max_answer_bytes};
@@ -268,7 +269,7 @@ void Connections::Sending::give_up() {
   if (!connection_ || !connection_->open()) return;
   if (request_.must_not_arrive_late) return connection_->discard_undelivered_on_close();
   if (request_.service.empty() || !sent_) return;
-  pool_.abandoned_.keep(request_.service, std::move(encoded_), std::move(connection_));
+  pool_.abandoned_.keep(request_.service, agent_, std::move(encoded_), std::move(connection_));
 }
 
 void Connections::Sending::end(Ending&& ending) {

@@ -293,9 +293,11 @@ void ServiceReconciler::on_read(ObservedService seen) {
   successor_ = owner_ == Owner::kSuccessor ? std::optional(Successor{agent, seen.endpoint}) : std::nullopt;
   owner_ == Owner::kSelf ? copies_.note_read(agent, id_, token_, claim_, seen)
                          : copies_.note_absent(agent, id_, seen);
-  // No change follows that would discard the earlier ones.
-  if (owner_ == Owner::kSuccessor || owner_ == Owner::kPredecessor)
-    link_.connections().discard_abandoned(id_);
+  // What an abandoned change was to do is repeated now, or must not reach a successor. Another agentless
+  // server drops it once it sees the close, which TCP retransmits, unlike a reset.
+  link_.connections().abandoned().discard(id_, [&](const AgentAddress& other) {
+    return other == agent || (!seen.site.is_agentless() && copies_.is_shared(other, agent, id_));
+  });
   if (!desired_) return;
   if (changed && owner_ == Owner::kSuccessor) log_successor(seen);
   if (changed && owner_ == Owner::kNobody) log(Level::kInfo, "the agent has lost it; registering it again");

@@ -5,6 +5,7 @@
 #include <chrono>
 #include <cstddef>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -48,12 +49,6 @@ struct SilentAgent {
     const auto ticket = backend->link().connections().send(probe(Traffic::kProbe, 1s), [](const Ending&) {});
     world.run_for(1s);
   }
-  std::size_t open_connections() {
-    world.run_for(100ms);
-    std::size_t open = 0;
-    for (const auto& stream : streams) open += stream->has_pending_input() ? 0 : 1;
-    return open;
-  }
 
   env::Simulation world{1};
   env::SimEnv& machine = world.add_env("agent");
@@ -73,21 +68,52 @@ TEST_CASE_METHOD(SilentAgent, "a change over TLS arrives after an outage unless 
   open_connection();
   world.block(client, machine);
   time_out({.must_not_arrive_late = next == "must not arrive late", .service = "web"});
-  if (next.starts_with("discard"))
-    backend->link().connections().discard_abandoned(next == "discard" ? "web" : "db");
+  if (next.starts_with("discard")) {
+    backend->link().connections().abandoned().discard(next == "discard" ? "web" : "db",
+                                                      [](const AgentAddress&) { return true; });
+  }
   if (next == "exit") backend.reset();
   world.unblock(client, machine);
   world.run_for(5s);
   CHECK(changes == (next == "discard" || next == "must not arrive late" ? 0 : 1));
 }
 
-TEST_CASE_METHOD(SilentAgent, "abandoned changes hold few connections, and not for long") {
-  for (int i = 0; i < 3; ++i) time_out({.service = "web"});
-  CHECK(open_connections() == 1);
-  for (int i = 0; i < 20; ++i) time_out({.service = std::to_string(i)});
-  CHECK(open_connections() == AbandonedChanges::kMaxChanges);
-  world.run_for(AbandonedChanges::kMaxAge);
-  CHECK(open_connections() == 0);
+/// Adds its name to `closed` when it is destroyed, with "!" if that would reset it.
+class NamedStream final : public env::Stream {
+ public:
+  NamedStream(std::string name, std::string& closed) : name_(std::move(name)), closed_(closed) {}
+  ~NamedStream() override { closed_ += name_; }
+  NamedStream(const NamedStream&) = delete;
+  NamedStream& operator=(const NamedStream&) = delete;
+
+  void read_some(std::span<char> /*buffer*/, ReadDone /*done*/) override {}
+  void write(std::span<const std::string_view> /*pieces*/, WriteDone /*done*/) override {}
+  void shutdown_send() override {}
+  void close() override {}
+  const env::Endpoint& remote() const override { return remote_; }
+  void discard_undelivered_on_close() override { name_ += '!'; }
+
+ private:
+  std::string name_;
+  std::string& closed_;
+  env::Endpoint remote_;
+};
+
+TEST_CASE("abandoned changes hold few connections, and not for long") {
+  env::Simulation world(1);
+  env::SimEnv& machine = world.add_env("client");
+  std::string closed;
+  AbandonedChanges changes(machine);
+  for (std::size_t i = 0; i <= AbandonedChanges::kMaxChanges; ++i) {
+    const std::string name = std::to_string(i);
+    changes.keep(
+        name, {}, {},
+        std::make_unique<http1::ClientConnection>(machine, std::make_unique<NamedStream>(name, closed)));
+    world.run_for(1s);
+  }
+  CHECK(closed == "0!");
+  world.run_for(AbandonedChanges::kMaxAge - 6500ms);
+  CHECK(closed == "0!1!2!");
 }
 
 }  // namespace

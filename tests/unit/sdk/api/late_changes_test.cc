@@ -21,7 +21,7 @@ struct LostRequest : TwoClients {
   /// `call` must send the change after `earlier` other requests, and time out within 10 s.
   void lose_change_of(const std::function<void()>& call, int earlier = 1) {
     constexpr Duration kDelay = 100ms;
-    fleet.world.run_for(1s);
+    fleet.world.run_for(2s);  // past the first renewal
     fleet.world.set_link(machine, fleet.machine(first), {.min_delay = kDelay, .max_delay = kDelay});
     call();
     fleet.world.run_for((2 * earlier + 1) * kDelay - kGap / 2);
@@ -65,6 +65,21 @@ TEST_CASE_METHOD(LostRequest, "a late change of maintenance mode does not undo t
   meanwhile<Unit>([&] { return web.set_maintenance(enables_last); });
   fleet.world.run_for(2s);
   CHECK(web_instances(fleet) == (enables_last ? "c1:1 _service_maintenance:web " : "c1:1 "));
+}
+
+TEST_CASE_METHOD(LostRequest, "a late change does not undo the next one at the agent's other URL",
+                 "[failover]") {
+  host.emplace(machine, at_agents({"c1", fleet.machine(first).address()}));
+  const auto web = add(1, 10min);
+  fleet.world.run_for(5s);
+  env::DelayedTasks tasks(machine);
+  lose_change_of([&] {
+    node::Fleet::begin(web.set_maintenance(true, {}, {.timeout = 1s}));
+    tasks.run_after(400ms, [&] { fleet.world.pause(fleet.machine(first), 6s); });  // causes the move
+  });
+  meanwhile<Unit>([&] { return web.set_maintenance(false); });
+  fleet.world.run_for(2s);
+  CHECK(web_instances(fleet) == "c1:1 ");
 }
 
 TEST_CASE_METHOD(LostRequest, "a late report does not undo the next one", "[failover]") {
@@ -140,6 +155,39 @@ TEST_CASE("a paused agentless server does not apply a deregistration that anothe
   const auto successor = value_of(fleet, next.registry().add(web_service(2, 0s)));
   fleet.world.run_for(20s);
   CHECK(web_instances(fleet, 2) == "_agentless:2 ");
+}
+
+TEST_CASE("a paused agentless server does not apply a timed-out change to a successor", "[failover]") {
+  node::Fleet fleet(1, 3, [](agent::Config& config) { config.agentless.enabled = true; });
+  fleet.world.run_for(20s);
+  const std::size_t leader = fleet.await_leader();
+  env::SimEnv& follower = fleet.machine((leader + 1) % 3);
+  env::SimEnv& machine = fleet.world.add_env("host");
+  const FleetHost host(machine, at_agents({follower.address()}));
+  const FleetHost next(fleet.world.add_env("next"), at_agents({fleet.machine(leader).address()}));
+  const auto web = value_of(fleet, host.registry().add(web_service(1, 10min)));
+  fleet.world.run_for(5s);
+  fleet.world.set_link(machine, follower, {.min_delay = 100ms, .max_delay = 100ms});
+  node::Fleet::begin(web.set_maintenance(true, {}, {.timeout = 1s}));
+  fleet.world.run_for(250ms);  // the read has returned
+  fleet.world.pause(follower, 4s);
+  fleet.world.run_for(2s);
+  const auto successor = value_of(fleet, next.registry().add(web_service(2, 10min)));
+  fleet.world.run_for(30s);
+  CHECK(web_instances(fleet, leader) == "_agentless:2 ");
+}
+
+TEST_CASE_METHOD(TwoClients, "a deregistration at the next agent does not discard the previous one's",
+                 "[failover]") {
+  auto web = add(1, 0s);
+  fleet.world.run_for(1s);
+  fleet.world.set_link(machine, fleet.machine(first), {.min_delay = 100ms, .max_delay = 100ms});
+  node::Fleet::begin(web.drain(0s));
+  fleet.world.run_for(650ms);  // maintenance mode is on, and the next read has returned
+  cut_off(first, 12s);
+  host.reset();
+  reconnect(first, 5s);
+  CHECK(web_instances(fleet).empty());
 }
 
 TEST_CASE_METHOD(TwoClients, "a registration that has timed out does not arrive after the outage",
