@@ -56,7 +56,7 @@ class RegisteredService::Lease final : public Attached {
         call_({.token = service.token, .timeout = service.lease}),
         timer_(core.parts().env->make_timer()) {
     core_.add(*this);
-    arm(std::min(pause_, kFirstRenewal));
+    arm();
   }
   Lease(const Lease&) = delete;
   Lease& operator=(const Lease&) = delete;
@@ -66,14 +66,11 @@ class RegisteredService::Lease final : public Attached {
   void end() override { timer_.reset(); }
 
  private:
-  /// A registration keeps the status of an existing check, which may be an earlier run's expired lease.
-  static constexpr Duration kFirstRenewal = std::chrono::seconds(1);
-
-  void arm(Duration delay) {
-    timer_->start(delay, [this] {
+  void arm() {
+    timer_->start(pause_, [this] {
       if (!core_.owners().owns(service_, owner_)) return;  // the lease may now be a successor's
       core_.parts().local->update_check(check_, std::string(model::kPassing), {}, call_).then(forget_result);
-      arm(pause_);
+      arm();
     });
   }
 

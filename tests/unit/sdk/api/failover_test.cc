@@ -72,17 +72,6 @@ TEST_CASE_METHOD(TwoClients, "a move replaces what an earlier run has left at th
   CHECK(web_instances(fleet) == "c2:1 ");
 }
 
-TEST_CASE_METHOD(TwoClients, "a registration over an earlier run's expired lease soon passes", "[failover]") {
-  model::ServiceSpec earlier = web_request(9);
-  model::CheckSpec& expired = earlier.checks.emplace_back();
-  expired.id = "lease:web";
-  expired.ttl = 10min;
-  value_of(fleet, fleet.agent(first).parts().local->register_service(earlier, {}));
-  const auto web = add(1, 10min);
-  fleet.world.run_for(2s);
-  CHECK(web_instances(fleet) == "c1:1 ");
-}
-
 TEST_CASE_METHOD(TwoClients, "maintenance mode takes effect if its own request causes the move",
                  "[failover]") {
   const auto web = add(1, 30s);
