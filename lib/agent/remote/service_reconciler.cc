@@ -293,11 +293,9 @@ void ServiceReconciler::on_read(ObservedService seen) {
   successor_ = owner_ == Owner::kSuccessor ? std::optional(Successor{agent, seen.endpoint}) : std::nullopt;
   owner_ == Owner::kSelf ? copies_.note_read(agent, id_, token_, claim_, seen)
                          : copies_.note_absent(agent, id_, seen);
-  // What an abandoned change was to do is repeated now, or must not reach a successor. Another agentless
-  // server drops it once it sees the close, which TCP retransmits, unlike a reset.
-  link_.connections().abandoned().discard(id_, [&](const AgentAddress& other) {
-    return other == agent || (!seen.site.is_agentless() && copies_.is_shared(other, agent, id_));
-  });
+  // An abandoned change is repeated now, or must not reach a successor.
+  link_.connections().abandoned().discard(
+      id_, [&](const AgentAddress& other) { return may_share_state(other, agent, seen); });
   if (!desired_) return;
   if (changed && owner_ == Owner::kSuccessor) log_successor(seen);
   if (changed && owner_ == Owner::kNobody) log(Level::kInfo, "the agent has lost it; registering it again");
@@ -314,6 +312,14 @@ void ServiceReconciler::on_read(ObservedService seen) {
     }
   }
   desired_->observe(std::move(seen), now());
+}
+
+/// Whether a change at `other` could alter what `agent` has shown.
+bool ServiceReconciler::may_share_state(const AgentAddress& other, const AgentAddress& agent,
+                                        const ObservedService& seen) const {
+  if (other == agent || copies_.is_shared(other, agent, id_)) return true;
+  return seen.site.is_agentless() &&
+         (!copies_.was_read(other, id_) || copies_.find(other, id_)->site == seen.site);
 }
 
 /// Whether `agent` shows the registration that `home_` has, rather than a copy of it.

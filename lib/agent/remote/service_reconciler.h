@@ -100,6 +100,8 @@ class ServiceReconciler final : private Link::Observer {
   Owner owner_at(const AgentAddress& agent, const ObservedService& seen) const;
   void on_read(ObservedService seen);
   void log_successor(const ObservedService& seen) const;
+  bool may_share_state(const AgentAddress& other, const AgentAddress& agent,
+                       const ObservedService& seen) const;
   bool is_same_registration(const AgentAddress& agent, const ObservedService& seen) const;
   void write(Request request, const Call& call, Next next);
   void send(Request request, const Call& call, Connections::Done done);

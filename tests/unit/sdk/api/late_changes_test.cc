@@ -21,7 +21,7 @@ struct LostRequest : TwoClients {
   /// `call` must send the change after `earlier` other requests, and time out within 10 s.
   void lose_change_of(const std::function<void()>& call, int earlier = 1) {
     constexpr Duration kDelay = 100ms;
-    fleet.world.run_for(2s);  // past the first renewal
+    fleet.world.run_for(1s);
     fleet.world.set_link(machine, fleet.machine(first), {.min_delay = kDelay, .max_delay = kDelay});
     call();
     fleet.world.run_for((2 * earlier + 1) * kDelay - kGap / 2);
@@ -71,11 +71,11 @@ TEST_CASE_METHOD(LostRequest, "a late change does not undo the next one at the a
                  "[failover]") {
   host.emplace(machine, at_agents({"c1", fleet.machine(first).address()}));
   const auto web = add(1, 10min);
-  fleet.world.run_for(5s);
   env::DelayedTasks tasks(machine);
   lose_change_of([&] {
-    node::Fleet::begin(web.set_maintenance(true, {}, {.timeout = 1s}));
-    tasks.run_after(400ms, [&] { fleet.world.pause(fleet.machine(first), 6s); });  // causes the move
+    // This timeout keeps the connection to the next URL out of the gaps.
+    node::Fleet::begin(web.set_maintenance(true, {}, {.timeout = 1050ms}));
+    tasks.run_after(400ms, [&] { fleet.world.pause(fleet.machine(first), 9s); });  // causes the move
   });
   meanwhile<Unit>([&] { return web.set_maintenance(false); });
   fleet.world.run_for(2s);
@@ -128,6 +128,8 @@ TEST_CASE("a late change at one agentless server does not undo the next one at a
   node::Fleet::begin(web.set_maintenance(true, {}, {.timeout = 1s}));
   fleet.world.run_for(250ms);  // the read has returned
   fleet.world.block(machine, fleet.machine(0));
+  // As on Linux, the close arrives later than the retransmitted request.
+  fleet.world.set_link(machine, fleet.machine(0), {.min_delay = 10s, .max_delay = 10s});
   fleet.world.run_for(8s);
   value_of(fleet, web.set_maintenance(false));
   fleet.world.unblock(machine, fleet.machine(0));
