@@ -26,6 +26,8 @@ namespace {
 /// How much of one write is handed to the kernel in a turn. Copying more would keep other connections
 /// waiting: this takes some tens of microseconds.
 constexpr std::size_t kMaxBytesATurn = 128U << 10;
+/// The size of a stream's end: a FIN, and the close_notify of TLS with an AEAD cipher.
+constexpr int kEndBytes = 32;
 
 /// The socket and what is under way on it. Held by the AsioStream, by what waits in the reactor and by what
 /// is deferred, so that it stays until the last of them has ended.
@@ -89,6 +91,7 @@ class Connection final : public Outgoing {
       shutdown_after_write_ = true;
     } else if (socket_.is_open()) {
       ::shutdown(handle_of(socket_), SHUT_WR);
+      has_sent_end_ = true;
     }
   }
 
@@ -148,7 +151,9 @@ class Connection final : public Outgoing {
 
   void close_socket() {
     asio::error_code ignored;
-    if (discards_undelivered_ && socket_.is_open() && os::has_undelivered_data(handle_of(socket_)))
+    // A peer that has all data must learn of the end. TCP retransmits a FIN, but not a reset.
+    if (discards_undelivered_ && socket_.is_open() &&
+        os::has_undelivered_data(handle_of(socket_), has_sent_end_ ? kEndBytes : 0))
       socket_.set_option(asio::socket_base::linger(true, 0), ignored);
     socket_.close(ignored);
   }
@@ -260,6 +265,7 @@ class Connection final : public Outgoing {
   bool wrote_ = false;
   bool no_delay_ = false;
   bool discards_undelivered_ = false;
+  bool has_sent_end_ = false;
 };
 
 class AsioStream final : public Stream {

@@ -102,10 +102,10 @@ bool preallocate(Handle file, std::uint64_t size) {
 std::timespec modification_time(const struct stat& file) { return file.st_mtimespec; }
 std::timespec change_time(const struct stat& file) { return file.st_ctimespec; }
 
-bool has_undelivered_data(Handle socket) {
+bool has_undelivered_data(Handle socket, int ignored) {
   int bytes = 0;
   socklen_t size = sizeof bytes;
-  return ::getsockopt(socket, SOL_SOCKET, SO_NWRITE, &bytes, &size) != 0 || bytes > 0;
+  return ::getsockopt(socket, SOL_SOCKET, SO_NWRITE, &bytes, &size) != 0 || bytes > ignored;
 }
 
 void set_keep_alive_idle(Handle socket, std::chrono::seconds idle) {

@@ -113,9 +113,9 @@ bool preallocate(Handle file, std::uint64_t size) {
 std::timespec modification_time(const struct stat& file) { return file.st_mtim; }
 std::timespec change_time(const struct stat& file) { return file.st_ctim; }
 
-bool has_undelivered_data(Handle socket) {
+bool has_undelivered_data(Handle socket, int ignored) {
   int bytes = 0;
-  return ::ioctl(socket, TIOCOUTQ, &bytes) != 0 || bytes > 0;
+  return ::ioctl(socket, TIOCOUTQ, &bytes) != 0 || bytes > ignored;
 }
 
 void set_keep_alive_idle(Handle socket, std::chrono::seconds idle) {

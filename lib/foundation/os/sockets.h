@@ -43,8 +43,9 @@ std::ptrdiff_t receive_datagram(Handle socket, std::span<char> buffer, sockaddr*
 void set_quick_ack(Handle socket, bool enabled);
 /// Sets how long a TCP connection is idle before the first keep-alive probe.
 void set_keep_alive_idle(Handle socket, std::chrono::seconds idle);
-/// Whether the peer has yet to acknowledge bytes that were sent. True if the system cannot tell.
-bool has_undelivered_data(Handle socket);
+/// Whether the peer has yet to acknowledge more than `ignored` bytes; a FIN may count as one. True if the
+/// system cannot tell.
+bool has_undelivered_data(Handle socket, int ignored);
 
 /// The port of a service name for "tcp" or "udp", or 0. Blocks: may read /etc/services.
 std::uint16_t service_port(const std::string& name, const char* protocol);

@@ -74,7 +74,7 @@ bool allow_port_sharing(Handle /*socket*/) {
 
 void set_quick_ack(Handle /*socket*/, bool /*enabled*/) {}
 
-bool has_undelivered_data(Handle /*socket*/) { return true; }
+bool has_undelivered_data(Handle /*socket*/, int /*ignored*/) { return true; }
 
 void set_keep_alive_idle(Handle socket, std::chrono::seconds idle) {
   set_socket_option(socket, IPPROTO_TCP, TCP_KEEPIDLE, static_cast<int>(idle.count()));

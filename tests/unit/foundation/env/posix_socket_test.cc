@@ -1,10 +1,16 @@
+#include <linux/filter.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/socket.h>
 
 #include <array>
+#include <chrono>
+#include <cstddef>
+#include <memory>
+#include <string>
 #include <string_view>
+#include <utility>
 
 #include <catch2/catch.hpp>
 
@@ -61,6 +67,44 @@ TEMPLATE_TEST_CASE("a stream that discards undelivered data ends normally withou
   link.client.reset();
   REQUIRE(link.world.run_until([&] { return at_server.ended; }));
   CHECK(at_server.failure.ok());
+}
+
+TEST_CASE("a stream that discards undelivered data still retransmits its end") {
+  constexpr std::size_t kCloseNotify = 31, kRequest = 100;
+  const std::size_t lost = GENERATE_COPY(std::size_t{0}, kCloseNotify, kRequest);
+  CAPTURE(lost);
+  const auto listener = open_listener({"127.0.0.1", 0}, {});
+  REQUIRE(listener.ok());
+  sockaddr_in at{};
+  socklen_t size = sizeof at;
+  REQUIRE(::getsockname(listener->get(), reinterpret_cast<sockaddr*>(&at), &size) == 0);
+  RealWorld world;
+  std::unique_ptr<Stream> client;
+  world.client().connect({"127.0.0.1", ntohs(at.sin_port)}, std::chrono::seconds(5),
+                         [&](Result<std::unique_ptr<Stream>> result) { client = std::move(*result); });
+  REQUIRE(world.run_until([&] { return client != nullptr; }));
+  pollfd waiting{listener->get(), POLLIN, 0};
+  REQUIRE(::poll(&waiting, 1, 5000) == 1);
+  const UniqueFd server(::accept(listener->get(), nullptr, nullptr));
+
+  sock_filter drop_all{.code = BPF_RET | BPF_K, .jt = 0, .jf = 0, .k = 0};
+  const sock_fprog outage{.len = 1, .filter = &drop_all};
+  REQUIRE(::setsockopt(server.get(), SOL_SOCKET, SO_ATTACH_FILTER, &outage, sizeof outage) == 0);
+  const std::string bytes(lost, 'x');
+  const std::array<std::string_view, 1> pieces = {bytes};
+  if (lost > 0) client->write(pieces, [](Status) {});
+  client->shutdown_send();
+  world.settle();
+  client->discard_undelivered_on_close();
+  client.reset();
+  world.settle();
+  const int unused = 0;
+  REQUIRE(::setsockopt(server.get(), SOL_SOCKET, SO_DETACH_FILTER, &unused, sizeof unused) == 0);
+
+  const bool is_discarded = lost == kRequest;
+  pollfd event{server.get(), static_cast<short>(is_discarded ? POLLIN : POLLRDHUP), 0};
+  CHECK(::poll(&event, 1, is_discarded ? 1000 : 20000) == (is_discarded ? 0 : 1));
+  CHECK((event.revents & POLLERR) == 0);
 }
 
 }  // namespace
