@@ -72,6 +72,20 @@ TEST_CASE_METHOD(TwoClients, "a move replaces what an earlier run has left at th
   CHECK(web_instances(fleet) == "c2:1 ");
 }
 
+TEST_CASE_METHOD(TwoClients, "a service over an expired lease is critical until its first renewal",
+                 "[failover]") {
+  model::ServiceSpec earlier = web_request(9);
+  model::CheckSpec& expired = earlier.checks.emplace_back();
+  expired.id = "lease:web";
+  expired.ttl = 30s;
+  value_of(fleet, fleet.agent(first).parts().local->register_service(earlier, {}));
+  const auto web = add(1, 30s);
+  fleet.world.run_for(2s);
+  CHECK(web_instances(fleet) == "c1:1 lease:web ");
+  fleet.world.run_for(10s);
+  CHECK(web_instances(fleet) == "c1:1 ");
+}
+
 TEST_CASE_METHOD(TwoClients, "maintenance mode takes effect if its own request causes the move",
                  "[failover]") {
   const auto web = add(1, 30s);
