@@ -170,6 +170,8 @@ void Connections::Sending::ask() {
   note_sent();
   if (!request_.service.empty())
     pool_.abandoned_.discard(request_.service, [this](const AgentAddress& agent) { return agent == agent_; });
+  // No timer runs while the program is paused.
+  if (changes_service()) connection_->limit_retransmission(AbandonedChanges::kMaxAge);
   // `timer_` ends the request while it still has its connection.
   const http1::ClientLimits limits{.timeout = kNoTimeout,
                                    .max_body_bytes = pool_.options_.limits.max_answer_bytes};
@@ -182,6 +184,7 @@ void Connections::Sending::on_response(Result<http1::ClientResponse> response) {
   std::unique_ptr<http1::ClientConnection> connection = std::move(connection_);
   if (response.ok()) {
     connection->on_body(nullptr);
+    if (changes_service() && connection->open()) connection->limit_retransmission(Duration::zero());
     if (request_.traffic == Traffic::kSpare && response->status != 429 && !proxy_refused(*response, true))
       pool_.peer_keeps_alive_ = connection->open();
     if (!connection->open()) {

@@ -43,6 +43,7 @@ class Connections::Sending final : public Ticket {
   const ServerUrl& url() const { return pool_.url(agent_); }
 
   bool is_urgent() const;
+  bool changes_service() const { return request_.must_not_arrive_late || !request_.service.empty(); }
   void start_timer();
   std::string where() const;
   /// What is left is shared among the URLs that are left. A very short timeout must not cause a failover.

@@ -7,6 +7,7 @@
 #include <array>
 #include <cassert>
 #include <cerrno>
+#include <chrono>
 #include <utility>
 
 #include <asio/buffer.hpp>
@@ -101,6 +102,11 @@ class Connection final : public Outgoing {
   }
 
   void discard_undelivered_on_close() { discards_undelivered_ = true; }
+
+  void limit_retransmission(Duration limit) {
+    if (socket_.is_open())
+      os::limit_retransmission(handle_of(socket_), std::chrono::ceil<std::chrono::seconds>(limit));
+  }
 
   /// The stream is gone: nobody is called any more, and what was to be written may be gone as well.
   void abandon() {
@@ -287,6 +293,7 @@ class AsioStream final : public Stream {
   const Endpoint& remote() const override { return connection_->remote(); }
   bool has_pending_input() override { return connection_->has_pending_input(); }
   void discard_undelivered_on_close() override { connection_->discard_undelivered_on_close(); }
+  void limit_retransmission(Duration limit) override { connection_->limit_retransmission(limit); }
   DetachedSocket detach() { return {connection_->take_socket(), family_, remote()}; }
 
  private:

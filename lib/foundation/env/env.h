@@ -72,9 +72,12 @@ class Stream {
   /// Whether the socket holds bytes that no read has taken, or the peer's end. The default is for streams
   /// that have no socket on this thread.
   virtual bool has_pending_input() { return false; }
-  /// Makes closing reset the connection if the peer has not acknowledged all bytes. Otherwise TCP keeps
-  /// retransmitting them, for about a minute on Linux. Only for Env::connect()'s streams, and TLS above them.
+  /// Makes closing reset the connection if the peer has not acknowledged all that precedes the stream's end.
+  /// Otherwise TCP keeps retransmitting it. Only for Env::connect()'s streams, and TLS above them.
   virtual void discard_undelivered_on_close() {}
+  /// Makes the kernel drop the connection when the peer acknowledges nothing for `limit`, even while this
+  /// process is paused. Zero restores the system's default. For the same streams.
+  virtual void limit_retransmission(Duration /*limit*/) {}
 
   static constexpr std::size_t kMaxPieces = 4;
 };

@@ -118,6 +118,11 @@ bool has_undelivered_data(Handle socket, int ignored) {
   return ::ioctl(socket, TIOCOUTQ, &bytes) != 0 || bytes > ignored;
 }
 
+void limit_retransmission(Handle socket, std::chrono::seconds limit) {
+  const int milliseconds = static_cast<int>(std::chrono::milliseconds(limit).count());
+  ::setsockopt(socket, IPPROTO_TCP, TCP_USER_TIMEOUT, &milliseconds, sizeof milliseconds);
+}
+
 void set_keep_alive_idle(Handle socket, std::chrono::seconds idle) {
   const int seconds = static_cast<int>(idle.count());
   ::setsockopt(socket, IPPROTO_TCP, TCP_KEEPIDLE, &seconds, sizeof seconds);

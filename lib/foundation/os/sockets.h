@@ -46,6 +46,9 @@ void set_keep_alive_idle(Handle socket, std::chrono::seconds idle);
 /// Whether the peer has yet to acknowledge more than `ignored` bytes; a FIN may count as one. True if the
 /// system cannot tell.
 bool has_undelivered_data(Handle socket, int ignored);
+/// Drops a TCP connection whose peer acknowledges nothing for `limit`; zero restores the default. Other
+/// sockets ignore it.
+void limit_retransmission(Handle socket, std::chrono::seconds limit);
 
 /// The port of a service name for "tcp" or "udp", or 0. Blocks: may read /etc/services.
 std::uint16_t service_port(const std::string& name, const char* protocol);

@@ -111,6 +111,8 @@ struct LinkOptions {
   double reorder = 0;                 ///< datagrams take up to ten times max_delay
   std::size_t segment_bytes = 16384;  ///< streams arrive in pieces of at most this size; 1 is byte by byte
   std::size_t window_bytes = 65536;   ///< what a stream takes before its reader must read
+  /// How long a stream retransmits without an acknowledgement before it breaks.
+  Duration stream_patience = std::chrono::seconds(15);
 };
 
 /// One line that a machine has logged.
@@ -153,7 +155,7 @@ class Simulation {
   /// How all machines, or two, are linked. Counts for what is sent from now on.
   void set_link(const LinkOptions& options) { link_ = options; }
   void set_link(const SimEnv& a, const SimEnv& b, const LinkOptions& options);
-  /// Nothing passes between two machines: datagrams are lost, streams stall and break after kStreamPatience.
+  /// Nothing passes between two machines: datagrams are lost, streams stall and break after stream_patience.
   void block(const SimEnv& a, const SimEnv& b);
   void unblock(const SimEnv& a, const SimEnv& b);
   /// Nothing passes from one to the other, but the other way round: datagrams do; streams do not, since what
@@ -175,7 +177,6 @@ class Simulation {
   /// A digest of all events that have run. Two runs that differ anywhere differ here.
   std::uint64_t trace() const noexcept { return trace_; }
 
-  static constexpr Duration kStreamPatience = std::chrono::seconds(15);
   static constexpr Duration kRetransmission = std::chrono::milliseconds(200);
   /// A stream whose peer is gone without a word finds out by probes, as real ones do that are idle.
   static constexpr Duration kProbeInterval = std::chrono::seconds(15);

@@ -35,6 +35,7 @@ class SimPipe final : public std::enable_shared_from_this<SimPipe> {
   void shutdown_send(std::size_t side);
   void close(std::size_t side);
   void discard_undelivered_on_close(std::size_t side) { sides_[side].discards_undelivered = true; }
+  void limit_retransmission(std::size_t side, Duration limit) { sides_[side].retransmission_limit = limit; }
   /// The stream is gone: its side is closed and calls nobody.
   void abandon(std::size_t side);
   const Endpoint& remote(std::size_t side) const { return sides_[side].remote; }
@@ -74,6 +75,7 @@ class SimPipe final : public std::enable_shared_from_this<SimPipe> {
     Stream::WriteDone write_done;
     bool write_due = false;
     bool discards_undelivered = false;
+    Duration retransmission_limit{};  // 0: none
     bool end_asked = false;
     bool end_sent = false;
     std::size_t unread = 0;  // bytes that were sent and not yet read
@@ -132,6 +134,7 @@ class SimStream final : public Stream {
   const Endpoint& remote() const override { return pipe_->remote(side_); }
   bool has_pending_input() override { return pipe_->has_pending_input(side_); }
   void discard_undelivered_on_close() override { pipe_->discard_undelivered_on_close(side_); }
+  void limit_retransmission(Duration limit) override { pipe_->limit_retransmission(side_, limit); }
 
  private:
   const std::shared_ptr<SimPipe> pipe_;
@@ -308,7 +311,9 @@ bool SimPipe::discard_undelivered(std::size_t side) {
 bool SimPipe::wait_for_network(std::size_t side) {
   Side& self = sides_[side];
   if (self.stalled_since == Duration::zero()) self.stalled_since = world_.now();
-  if (world_.now() - self.stalled_since < Simulation::kStreamPatience) return true;
+  Duration patience = link().stream_patience;
+  if (self.retransmission_limit != Duration::zero()) patience = std::min(patience, self.retransmission_limit);
+  if (world_.now() - self.stalled_since < patience) return true;
   self.under_way.clear();
   break_off(side, timed_out());
   begin_probing(1 - side);

@@ -129,6 +129,8 @@ class ClientConnection {
   const env::Endpoint& remote() const { return stream_->remote(); }
   /// See env::Stream. REQUIRES: open().
   void discard_undelivered_on_close() { stream_->discard_undelivered_on_close(); }
+  /// See env::Stream. REQUIRES: open().
+  void limit_retransmission(Duration limit) { stream_->limit_retransmission(limit); }
   /// See env::Stream. The connection carries no further request. REQUIRES: open().
   void shutdown_send() { stream_->shutdown_send(); }
   /// Whether any byte has come of the answer to the latest request.

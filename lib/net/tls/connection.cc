@@ -317,6 +317,7 @@ class TlsStream final : public env::Stream, public std::enable_shared_from_this<
   const env::Endpoint& remote() const override { return below_->remote(); }
   bool has_pending_input() override { return has_unread() || below_->has_pending_input(); }
   void discard_undelivered_on_close() override { below_->discard_undelivered_on_close(); }
+  void limit_retransmission(Duration limit) override { below_->limit_retransmission(limit); }
 
  private:
   static constexpr std::size_t kChunk = 16384;
@@ -523,6 +524,7 @@ class OwnedStream final : public env::Stream {
   const env::Endpoint& remote() const override { return stream_->remote(); }
   bool has_pending_input() override { return stream_->has_pending_input(); }
   void discard_undelivered_on_close() override { stream_->discard_undelivered_on_close(); }
+  void limit_retransmission(Duration limit) override { stream_->limit_retransmission(limit); }
   const TlsStream& shared() const { return *stream_; }
 
  private:

@@ -76,6 +76,9 @@ void set_quick_ack(Handle /*socket*/, bool /*enabled*/) {}
 
 bool has_undelivered_data(Handle /*socket*/, int /*ignored*/) { return true; }
 
+// Winsock's default is a few retransmissions, which TCP_MAXRT could extend.
+void limit_retransmission(Handle /*socket*/, std::chrono::seconds /*limit*/) {}
+
 void set_keep_alive_idle(Handle socket, std::chrono::seconds idle) {
   set_socket_option(socket, IPPROTO_TCP, TCP_KEEPIDLE, static_cast<int>(idle.count()));
 }

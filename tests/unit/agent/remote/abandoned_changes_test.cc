@@ -45,6 +45,10 @@ struct SilentAgent {
     world.run_for(200ms);
     REQUIRE(code == Code::kDeadlineExceeded);
   }
+  std::unique_ptr<Connections::Ticket> send(std::string method, Request request) {
+    request.message.method = std::move(method);
+    return backend->link().connections().send(std::move(request), [](const Ending&) {});
+  }
   void open_connection() {
     const auto ticket = backend->link().connections().send(probe(Traffic::kProbe, 1s), [](const Ending&) {});
     world.run_for(1s);
@@ -76,6 +80,39 @@ TEST_CASE_METHOD(SilentAgent, "a change over TLS arrives after an outage unless 
   world.unblock(client, machine);
   world.run_for(5s);
   CHECK(changes == (next == "discard" || next == "must not arrive late" ? 0 : 1));
+}
+
+TEST_CASE_METHOD(SilentAgent, "TCP retransmits a paused program's change for a minute") {
+  const Duration outage = GENERATE(Duration(55s), Duration(65s));
+  const Duration paused_after = GENERATE(Duration(50ms), Duration(200ms));  // before or after the timeout
+  const bool is_registration = GENERATE(false, true);
+  CAPTURE(outage.count(), paused_after.count(), is_registration);
+  world.set_link({.stream_patience = 15min});
+  open_connection();
+  world.block(client, machine);
+  const auto ticket = send(
+      "PUT",
+      {.timeout = 100ms, .must_not_arrive_late = is_registration, .service = is_registration ? "" : "web"});
+  world.run_for(paused_after);
+  world.pause(client, 10min);
+  world.run_for(outage);
+  world.unblock(client, machine);
+  world.run_for(5s);
+  const bool was_reset = is_registration && paused_after > 100ms;
+  CHECK(changes == (outage < 1min && !was_reset ? 1 : 0));
+}
+
+TEST_CASE_METHOD(SilentAgent, "a connection's next request does not inherit the limit of a change") {
+  world.set_link({.stream_patience = 15min});
+  const auto answered = send("GET", {.timeout = 1s, .service = "web"});
+  world.run_for(1s);
+  world.block(client, machine);
+  const auto next = send("PUT", {.timeout = 5min});
+  world.run_for(2min);
+  world.unblock(client, machine);
+  world.run_for(5s);
+  CHECK(streams.size() == 1);
+  CHECK(changes == 1);
 }
 
 /// Adds its name to `closed` when it is destroyed, with "!" if that would reset it.
