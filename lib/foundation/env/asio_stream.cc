@@ -27,8 +27,8 @@ namespace {
 /// How much of one write is handed to the kernel in a turn. Copying more would keep other connections
 /// waiting: this takes some tens of microseconds.
 constexpr std::size_t kMaxBytesATurn = 128U << 10;
-/// The size of a stream's end: a FIN, and the close_notify of TLS with an AEAD cipher.
-constexpr int kEndBytes = 32;
+/// The size of the close_notify of TLS with an AEAD cipher.
+constexpr std::size_t kMaxCloseNotifyBytes = 31;
 
 /// The socket and what is under way on it. Held by the AsioStream, by what waits in the reactor and by what
 /// is deferred, so that it stays until the last of them has ended.
@@ -64,6 +64,8 @@ class Connection final : public Outgoing {
     std::copy(pieces.begin(), pieces.end(), pieces_.begin());
     piece_ = 0;
     piece_count_ = pieces.size();
+    write_bytes_ = 0;
+    for (const std::string_view piece : pieces) write_bytes_ += piece.size();
     if (!socket_.is_open()) {
       finish_write(ECANCELED);
     } else if (pieces.empty() && !wrote_) {
@@ -156,12 +158,27 @@ class Connection final : public Outgoing {
   }
 
   void close_socket() {
+    if (discards_undelivered_ && socket_.is_open()) end_connection();
     asio::error_code ignored;
-    // A peer that has all data must learn of the end. TCP retransmits a FIN, but not a reset.
-    if (discards_undelivered_ && socket_.is_open() &&
-        os::has_undelivered_data(handle_of(socket_), has_sent_end_ ? kEndBytes : 0))
-      socket_.set_option(asio::socket_base::linger(true, 0), ignored);
     socket_.close(ignored);
+  }
+
+  /// Closing alone has no effect while a forked child holds the socket.
+  void end_connection() {
+    if (os::has_undelivered_data(handle_of(socket_), end_bytes())) {
+      asio::error_code ignored;
+      socket_.set_option(asio::socket_base::linger(true, 0), ignored);
+      os::disconnect_socket(handle_of(socket_));
+    } else {
+      // A peer that has all data must learn of the end. TCP retransmits a FIN, but not a reset.
+      ::shutdown(handle_of(socket_), SHUT_WR);
+    }
+  }
+
+  /// What was sent to end the stream: a FIN, after a close_notify if the last write may have been one.
+  int end_bytes() const {
+    if (!has_sent_end_) return 0;
+    return 1 + (write_bytes_ <= kMaxCloseNotifyBytes ? static_cast<int>(write_bytes_) : 0);
   }
 
   base::Ref<Connection> self() { return base::Ref<Connection>::share(this); }
@@ -197,9 +214,7 @@ class Connection final : public Outgoing {
   /// A long text is worth a wake-up of its own, and should not wait for others.
   bool is_short() const {
     constexpr std::size_t kShort = 8192;
-    std::size_t size = 0;
-    for (std::size_t i = 0; i < piece_count_; ++i) size += pieces_[i].size();
-    return size <= kShort;
+    return write_bytes_ <= kShort;
   }
 
   /// Hands the kernel what it takes. The usual answer goes in one call, and without a trip through the
@@ -261,6 +276,7 @@ class Connection final : public Outgoing {
   std::array<std::string_view, Stream::kMaxPieces> pieces_;
   std::size_t piece_ = 0;  // the first that has not been sent whole
   std::size_t piece_count_ = 0;
+  std::size_t write_bytes_ = 0;  // of the latest write
   int write_error_ = 0;
   bool waits_to_flush_ = false;
   bool write_waits_ = false;     // for the socket to take more

@@ -108,6 +108,8 @@ bool has_undelivered_data(Handle socket, int ignored) {
   return ::getsockopt(socket, SOL_SOCKET, SO_NWRITE, &bytes, &size) != 0 || bytes > ignored;
 }
 
+void disconnect_socket(Handle /*socket*/) {}
+
 void limit_retransmission(Handle socket, std::chrono::seconds limit) {
   const int seconds = static_cast<int>(limit.count());
   ::setsockopt(socket, IPPROTO_TCP, TCP_RXT_CONNDROPTIME, &seconds, sizeof seconds);

@@ -9,6 +9,7 @@
 #include <sched.h>
 #include <sys/ioctl.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/sysinfo.h>
 #include <unistd.h>
@@ -22,6 +23,7 @@
 #include <span>
 #include <sstream>
 #include <thread>
+#include <tuple>
 
 #include "lib/foundation/os/clock.h"
 #include "lib/foundation/os/events.h"
@@ -116,6 +118,11 @@ std::timespec change_time(const struct stat& file) { return file.st_ctim; }
 bool has_undelivered_data(Handle socket, int ignored) {
   int bytes = 0;
   return ::ioctl(socket, TIOCOUTQ, &bytes) != 0 || bytes > ignored;
+}
+
+void disconnect_socket(Handle socket) {
+  const sockaddr nowhere{.sa_family = AF_UNSPEC, .sa_data = {}};
+  std::ignore = ::connect(socket, &nowhere, sizeof nowhere);
 }
 
 void limit_retransmission(Handle socket, std::chrono::seconds limit) {

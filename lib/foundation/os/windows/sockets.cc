@@ -76,6 +76,8 @@ void set_quick_ack(Handle /*socket*/, bool /*enabled*/) {}
 
 bool has_undelivered_data(Handle /*socket*/, int /*ignored*/) { return true; }
 
+void disconnect_socket(Handle /*socket*/) {}
+
 // Winsock's default is a few retransmissions, which TCP_MAXRT could extend.
 void limit_retransmission(Handle /*socket*/, std::chrono::seconds /*limit*/) {}
 

@@ -3,6 +3,7 @@
 #include <netinet/tcp.h>
 #include <poll.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include <array>
 #include <chrono>
@@ -30,10 +31,11 @@ int option(int fd, int level, int name) {
   return value;
 }
 
-std::uint16_t port_of(const UniqueFd& listener) {
+/// 0 unless it is an IPv4 socket.
+std::uint16_t port_of(int fd) {
   sockaddr_in at{};
   socklen_t size = sizeof at;
-  REQUIRE(::getsockname(listener.get(), reinterpret_cast<sockaddr*>(&at), &size) == 0);
+  if (::getsockname(fd, reinterpret_cast<sockaddr*>(&at), &size) != 0 || at.sin_family != AF_INET) return 0;
   return ntohs(at.sin_port);
 }
 
@@ -49,9 +51,9 @@ TEST_CASE("connections probe their idle peers") {
   const auto listener = open_listener({"127.0.0.1", 0}, {});
   REQUIRE(listener.ok());
   // The unspecified address leads here, too, but is not known to; of the loopback's own the kernel tells.
-  const auto client = begin_connect(*to_socket_address({"0.0.0.0", port_of(*listener)}));
+  const auto client = begin_connect(*to_socket_address({"0.0.0.0", port_of(listener->get())}));
   REQUIRE(client.ok());
-  const auto near = begin_connect(*to_socket_address({"127.0.0.1", port_of(*listener)}));
+  const auto near = begin_connect(*to_socket_address({"127.0.0.1", port_of(listener->get())}));
   REQUIRE(near.ok());
   CHECK(option(near->fd.get(), SOL_SOCKET, SO_KEEPALIVE) == 0);
   const UniqueFd taken = accept_one(*listener);
@@ -85,15 +87,30 @@ struct LossyConnection {
   LossyConnection() {
     const auto listener = open_listener({"127.0.0.1", 0}, {});
     REQUIRE(listener.ok());
-    world.client().connect({"127.0.0.1", port_of(*listener)}, std::chrono::seconds(5),
+    world.client().connect({"127.0.0.1", port_of(listener->get())}, std::chrono::seconds(5),
                            [&](Result<std::unique_ptr<Stream>> result) { client = std::move(*result); });
     REQUIRE(world.run_until([&] { return client != nullptr; }));
     server = accept_one(*listener);
   }
-  void begin_outage() const {
-    sock_filter drop_all{.code = BPF_RET | BPF_K, .jt = 0, .jf = 0, .k = 0};
-    const sock_fprog outage{.len = 1, .filter = &drop_all};
+  /// Drops segments of up to `kept` bytes, including their header, and truncates longer ones to that size.
+  void begin_outage(std::uint32_t kept = 0) const {
+    std::array<sock_filter, 4> code = {{{.code = BPF_LD | BPF_W | BPF_LEN, .jt = 0, .jf = 0, .k = 0},
+                                        {.code = BPF_JMP | BPF_JGT | BPF_K, .jt = 0, .jf = 1, .k = kept},
+                                        {.code = BPF_RET | BPF_K, .jt = 0, .jf = 0, .k = kept},
+                                        {.code = BPF_RET | BPF_K, .jt = 0, .jf = 0, .k = 0}}};
+    const sock_fprog outage{.len = code.size(), .filter = code.data()};
     REQUIRE(::setsockopt(server.get(), SOL_SOCKET, SO_ATTACH_FILTER, &outage, sizeof outage) == 0);
+  }
+  /// A second descriptor of the client's socket, as a forked child has.
+  UniqueFd duplicate_client() const {
+    constexpr int kMaxDescriptor = 1024;
+    sockaddr_in client_address{};
+    socklen_t size = sizeof client_address;
+    REQUIRE(::getpeername(server.get(), reinterpret_cast<sockaddr*>(&client_address), &size) == 0);
+    for (int fd = 0; fd < kMaxDescriptor; ++fd) {
+      if (port_of(fd) == ntohs(client_address.sin_port)) return UniqueFd(::dup(fd));
+    }
+    return {};
   }
   void end_outage() const {
     const int unused = 0;
@@ -124,6 +141,48 @@ TEST_CASE_METHOD(LossyConnection, "a stream that discards undelivered data still
   pollfd event{server.get(), static_cast<short>(is_discarded ? POLLIN : POLLRDHUP), 0};
   CHECK(::poll(&event, 1, is_discarded ? 1000 : 20000) == (is_discarded ? 0 : 1));
   CHECK((event.revents & POLLERR) == 0);
+}
+
+TEST_CASE_METHOD(LossyConnection, "closing discards the short tail of a request") {
+  const std::string request(200, 'x');
+  begin_outage(212);  // the header has 20 or 32 bytes
+  const std::array<std::string_view, 1> pieces = {request};
+  client->write(pieces, [](Status) {});
+  client->shutdown_send();
+  world.settle();
+  std::this_thread::sleep_for(std::chrono::milliseconds(500));  // for the acknowledgement
+  client->discard_undelivered_on_close();
+  client.reset();
+  world.settle();
+  end_outage();
+
+  pollfd event{server.get(), POLLRDHUP, 0};
+  ::poll(&event, 1, 2000);
+  std::array<char, 256> buffer{};
+  const auto received = ::recv(server.get(), buffer.data(), buffer.size(), MSG_DONTWAIT);
+  CHECK(received >= 180);
+  CHECK(received < 200);
+}
+
+TEST_CASE_METHOD(LossyConnection, "a discarding close takes effect while another descriptor is open") {
+  const bool is_lost = GENERATE(false, true);
+  CAPTURE(is_lost);
+  const UniqueFd inherited = duplicate_client();
+  REQUIRE(inherited.valid());
+  if (is_lost) {
+    begin_outage();
+    const std::array<std::string_view, 1> text = {"late"};
+    client->write(text, [](Status) {});
+    world.settle();
+  }
+  client->discard_undelivered_on_close();
+  client.reset();
+  world.settle();
+  if (is_lost) end_outage();
+
+  pollfd event{server.get(), POLLIN | POLLRDHUP, 0};
+  ::poll(&event, 1, is_lost ? 1000 : 5000);
+  CHECK(event.revents == (is_lost ? 0 : POLLIN | POLLRDHUP));
 }
 
 TEST_CASE_METHOD(LossyConnection, "the kernel limits retransmission while the loop does not run") {
