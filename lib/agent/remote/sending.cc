@@ -170,8 +170,9 @@ void Connections::Sending::ask() {
   note_sent();
   if (!request_.service.empty())
     pool_.abandoned_.discard(request_.service, [this](const AgentAddress& agent) { return agent == agent_; });
-  // No timer runs while the program is paused.
-  if (changes_service()) connection_->limit_retransmission(AbandonedChanges::kMaxAge);
+  // No timer runs while the program is paused. The limit must not end a call before its timeout.
+  if (changes_service() && left() < AbandonedChanges::kMaxAge)
+    connection_->limit_retransmission(AbandonedChanges::kMaxAge);
   // `timer_` ends the request while it still has its connection.
   const http1::ClientLimits limits{.timeout = kNoTimeout,
                                    .max_body_bytes = pool_.options_.limits.max_answer_bytes};
@@ -269,9 +270,10 @@ void Connections::Sending::fail_too_long() {
 }
 
 void Connections::Sending::give_up() {
-  if (!connection_ || !connection_->open()) return;
+  if (!changes_service() || !connection_ || !connection_->open()) return;
   if (request_.must_not_arrive_late) return connection_->discard_undelivered_on_close();
-  if (request_.service.empty() || !sent_) return;
+  if (!sent_) return;
+  connection_->limit_retransmission(AbandonedChanges::kMaxAge);
   pool_.abandoned_.keep(request_.service, agent_, std::move(encoded_), std::move(connection_));
 }
 

@@ -102,6 +102,25 @@ TEST_CASE_METHOD(SilentAgent, "TCP retransmits a paused program's change for a m
   CHECK(changes == (outage < 1min && !was_reset ? 1 : 0));
 }
 
+TEST_CASE_METHOD(SilentAgent, "TCP retransmits a change with a long timeout until it is cancelled") {
+  const bool cancels = GENERATE(false, true);
+  CAPTURE(cancels);
+  world.set_link({.stream_patience = 15min});
+  open_connection();
+  world.block(client, machine);
+  auto ticket = send("PUT", {.timeout = 5min, .service = "web"});
+  world.run_for(1s);
+  if (cancels) {
+    ticket->give_up();
+    ticket.reset();
+    world.pause(client, 10min);
+  }
+  world.run_for(2min);
+  world.unblock(client, machine);
+  world.run_for(5s);
+  CHECK(changes == (cancels ? 0 : 1));
+}
+
 TEST_CASE_METHOD(SilentAgent, "a connection's next request does not inherit the limit of a change") {
   world.set_link({.stream_patience = 15min});
   const auto answered = send("GET", {.timeout = 1s, .service = "web"});
