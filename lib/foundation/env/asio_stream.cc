@@ -169,10 +169,9 @@ class Connection final : public Outgoing {
       asio::error_code ignored;
       socket_.set_option(asio::socket_base::linger(true, 0), ignored);
       os::disconnect_socket(handle_of(socket_));
-    } else {
-      // A peer that has all data must learn of the end. TCP retransmits a FIN, but not a reset.
-      ::shutdown(handle_of(socket_), SHUT_WR);
     }
+    // A peer that has all data must learn of the end. TCP retransmits a FIN, but not a reset.
+    ::shutdown(handle_of(socket_), SHUT_WR);
   }
 
   /// What was sent to end the stream: a FIN, after a close_notify if the last write may have been one.

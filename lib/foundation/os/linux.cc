@@ -128,6 +128,8 @@ void disconnect_socket(Handle socket) {
 void limit_retransmission(Handle socket, std::chrono::seconds limit) {
   const int milliseconds = static_cast<int>(std::chrono::milliseconds(limit).count());
   ::setsockopt(socket, IPPROTO_TCP, TCP_USER_TIMEOUT, &milliseconds, sizeof milliseconds);
+  // The limit would apply to probes too, and drop an acknowledged request's connection without a FIN.
+  set_socket_option(socket, SOL_SOCKET, SO_KEEPALIVE, milliseconds == 0 ? 1 : 0);
 }
 
 void set_keep_alive_idle(Handle socket, std::chrono::seconds idle) {

@@ -46,10 +46,10 @@ void set_keep_alive_idle(Handle socket, std::chrono::seconds idle);
 /// Whether the peer has yet to acknowledge more than `ignored` bytes; a FIN may count as one. True if the
 /// system cannot tell.
 bool has_undelivered_data(Handle socket, int ignored);
-/// Resets a TCP connection, even if another process holds the socket too. Only Linux can.
+/// On Linux, resets a TCP connection even if another process holds the socket too. Otherwise does nothing.
 void disconnect_socket(Handle socket);
-/// Drops a TCP connection that makes no progress for `limit`; zero restores the default. On Linux that
-/// includes unanswered keep-alive probes and a peer that does not read. Other sockets ignore it.
+/// Drops a TCP connection whose data makes no progress for `limit`, also if the peer does not read. Zero
+/// restores the default; on Linux it also enables keep-alive probes, which a limit suspends.
 void limit_retransmission(Handle socket, std::chrono::seconds limit);
 
 /// The port of a service name for "tcp" or "udp", or 0. Blocks: may read /etc/services.

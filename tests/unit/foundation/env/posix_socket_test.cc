@@ -19,6 +19,7 @@
 
 #include "lib/foundation/env/posix.h"
 #include "lib/foundation/env/posix_sockets.h"
+#include "lib/foundation/os/sockets.h"
 #include "tests/unit/foundation/env/world.h"
 
 namespace discovery::env {
@@ -31,12 +32,19 @@ int option(int fd, int level, int name) {
   return value;
 }
 
-/// 0 unless it is an IPv4 socket.
 std::uint16_t port_of(int fd) {
   sockaddr_in at{};
   socklen_t size = sizeof at;
-  if (::getsockname(fd, reinterpret_cast<sockaddr*>(&at), &size) != 0 || at.sin_family != AF_INET) return 0;
+  REQUIRE(::getsockname(fd, reinterpret_cast<sockaddr*>(&at), &size) == 0);
   return ntohs(at.sin_port);
+}
+
+/// The bytes that getsockname() or getpeername() returns; empty if it fails.
+std::string address_of(int fd, int (*get)(int, sockaddr*, socklen_t*)) {
+  sockaddr_storage at{};
+  socklen_t size = sizeof at;
+  if (get(fd, reinterpret_cast<sockaddr*>(&at), &size) != 0) return {};
+  return {reinterpret_cast<const char*>(&at), size};
 }
 
 UniqueFd accept_one(const UniqueFd& listener) {
@@ -84,10 +92,12 @@ TEMPLATE_TEST_CASE("a stream that discards undelivered data ends normally withou
 
 /// A connection whose server can drop every packet.
 struct LossyConnection {
-  LossyConnection() {
-    const auto listener = open_listener({"127.0.0.1", 0}, {});
+  explicit LossyConnection(bool is_unix = false) {
+    Endpoint at{is_unix ? world.directory() + "/socket" : "127.0.0.1", 0};
+    const auto listener = open_listener(at, {});
     REQUIRE(listener.ok());
-    world.client().connect({"127.0.0.1", port_of(listener->get())}, std::chrono::seconds(5),
+    if (!is_unix) at.port = port_of(listener->get());
+    world.client().connect(at, std::chrono::seconds(5),
                            [&](Result<std::unique_ptr<Stream>> result) { client = std::move(*result); });
     REQUIRE(world.run_until([&] { return client != nullptr; }));
     server = accept_one(*listener);
@@ -104,11 +114,9 @@ struct LossyConnection {
   /// A second descriptor of the client's socket, as a forked child has.
   UniqueFd duplicate_client() const {
     constexpr int kMaxDescriptor = 1024;
-    sockaddr_in client_address{};
-    socklen_t size = sizeof client_address;
-    REQUIRE(::getpeername(server.get(), reinterpret_cast<sockaddr*>(&client_address), &size) == 0);
+    const std::string server_address = address_of(server.get(), ::getsockname);
     for (int fd = 0; fd < kMaxDescriptor; ++fd) {
-      if (port_of(fd) == ntohs(client_address.sin_port)) return UniqueFd(::dup(fd));
+      if (address_of(fd, ::getpeername) == server_address) return UniqueFd(::dup(fd));
     }
     return {};
   }
@@ -183,6 +191,31 @@ TEST_CASE_METHOD(LossyConnection, "a discarding close takes effect while another
   pollfd event{server.get(), POLLIN | POLLRDHUP, 0};
   ::poll(&event, 1, is_lost ? 1000 : 5000);
   CHECK(event.revents == (is_lost ? 0 : POLLIN | POLLRDHUP));
+}
+
+TEST_CASE("a discarding close ends a Unix connection while another descriptor is open") {
+  LossyConnection link(/*is_unix=*/true);
+  const UniqueFd inherited = link.duplicate_client();
+  REQUIRE(::send(inherited.get(), "unread", 6, 0) == 6);
+  link.client->discard_undelivered_on_close();
+  link.client.reset();
+
+  pollfd event{link.server.get(), POLLRDHUP, 0};
+  CHECK(::poll(&event, 1, 0) == 1);
+}
+
+TEST_CASE_METHOD(LossyConnection, "unanswered probes do not end a connection with a retransmission limit") {
+  const UniqueFd socket = duplicate_client();
+  REQUIRE(os::set_socket_option(socket.get(), SOL_SOCKET, SO_KEEPALIVE, 1));
+  os::set_keep_alive_idle(socket.get(), std::chrono::seconds(1));
+  REQUIRE(os::set_socket_option(socket.get(), IPPROTO_TCP, TCP_KEEPINTVL, 1));
+  client->limit_retransmission(std::chrono::seconds(1));
+  begin_outage();
+
+  pollfd event{socket.get(), POLLIN, 0};
+  CHECK(::poll(&event, 1, 3000) == 0);
+  client->limit_retransmission(Duration::zero());
+  CHECK(option(socket.get(), SOL_SOCKET, SO_KEEPALIVE) == 1);
 }
 
 TEST_CASE_METHOD(LossyConnection, "the kernel limits retransmission while the loop does not run") {
