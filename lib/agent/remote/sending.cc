@@ -12,6 +12,9 @@ constexpr Duration kLastMoment = std::chrono::milliseconds(500);
 constexpr Duration kRefusalPause = std::chrono::milliseconds(50);
 constexpr int kMaxRefusals = 20;
 constexpr Duration kNoTimeout = std::chrono::hours(24 * 365 * 10);
+/// How long after a change's timeout the kernel ends its retransmission, in case the program is paused.
+/// AbandonedChanges must come first, because the kernel sends no reset.
+constexpr Duration kKernelGrace = AbandonedChanges::kMaxAge + std::chrono::seconds(5);
 
 }  // namespace
 
@@ -170,9 +173,9 @@ void Connections::Sending::ask() {
   note_sent();
   if (!request_.service.empty())
     pool_.abandoned_.discard(request_.service, [this](const AgentAddress& agent) { return agent == agent_; });
-  // No timer runs while the program is paused. The limit must not end a call before its timeout.
-  if (changes_service() && left() < AbandonedChanges::kMaxAge)
-    connection_->limit_retransmission(AbandonedChanges::kMaxAge);
+  // A longer limit would extend the retransmission after an exit.
+  if (changes_service() && left() < std::chrono::minutes(1))
+    connection_->limit_retransmission(left() + kKernelGrace);
   // `timer_` ends the request while it still has its connection.
   const http1::ClientLimits limits{.timeout = kNoTimeout,
                                    .max_body_bytes = pool_.options_.limits.max_answer_bytes};
@@ -273,7 +276,7 @@ void Connections::Sending::give_up() {
   if (!changes_service() || !connection_ || !connection_->open()) return;
   if (request_.must_not_arrive_late) return connection_->discard_undelivered_on_close();
   if (!sent_) return;
-  connection_->limit_retransmission(AbandonedChanges::kMaxAge);
+  connection_->limit_retransmission(now() - began_ + kKernelGrace);
   pool_.abandoned_.keep(request_.service, agent_, std::move(encoded_), std::move(connection_));
 }
 

@@ -83,7 +83,7 @@ TEST_CASE_METHOD(SilentAgent, "a change over TLS arrives after an outage unless 
 }
 
 TEST_CASE_METHOD(SilentAgent, "TCP retransmits a paused program's change for a minute") {
-  const Duration outage = GENERATE(Duration(55s), Duration(65s));
+  const Duration outage = GENERATE(Duration(55s), Duration(70s));
   const Duration paused_after = GENERATE(Duration(50ms), Duration(200ms));  // before or after the timeout
   const bool is_registration = GENERATE(false, true);
   CAPTURE(outage.count(), paused_after.count(), is_registration);
@@ -100,6 +100,19 @@ TEST_CASE_METHOD(SilentAgent, "TCP retransmits a paused program's change for a m
   world.run_for(5s);
   const bool was_reset = is_registration && paused_after > 100ms;
   CHECK(changes == (outage < 1min && !was_reset ? 1 : 0));
+}
+
+TEST_CASE_METHOD(SilentAgent, "the kernel's limit does not end a change that the library still keeps") {
+  const Duration timeout = GENERATE(Duration(30s), Duration(3min));
+  CAPTURE(timeout.count());
+  world.set_link({.stream_patience = 15min});
+  open_connection();
+  world.block(client, machine);
+  const auto ticket = send("PUT", {.timeout = timeout, .service = "web"});
+  world.run_for(timeout + AbandonedChanges::kMaxAge - 1s);
+  world.unblock(client, machine);
+  world.run_for(5s);
+  CHECK(changes == 1);
 }
 
 TEST_CASE_METHOD(SilentAgent, "TCP retransmits a change with a long timeout until it is cancelled") {
