@@ -80,11 +80,17 @@ def output(*command: str) -> str:
     return subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True).stdout.splitlines()[0]
 
 
+def compiler() -> str:
+    cache = (ROOT / DAEMON).with_name("CMakeCache.txt").read_text()
+    program = re.findall(r"^CMAKE_CXX_COMPILER:\w+=(.*)", cache, re.MULTILINE)[0]
+    return f"{pathlib.Path(program).name} {output(program, '-dumpversion')}"
+
+
 def machine() -> str:
     model = re.findall(r"model name\s*: (.*)", pathlib.Path("/proc/cpuinfo").read_text()) or [platform.machine()]
     system = platform.freedesktop_os_release()["PRETTY_NAME"]
-    return (f"| Release | Processor | Cores | System |\n| --- | --- | --: | --- |\n"
-            f"| {output(DAEMON, 'version')} | {model[0]} | {len(os.sched_getaffinity(0))} | {system} |")
+    return (f"| Release | Compiler | Processor | Cores | System |\n| --- | --- | --- | --: | --- |\n"
+            f"| {output(DAEMON, 'version')} | {compiler()} | {model[0]} | {len(os.sched_getaffinity(0))} | {system} |")
 
 
 def draw_plot() -> None:
