@@ -56,8 +56,9 @@ double Vivaldi::filter(std::string_view node, double sample) {
   samples.seconds[samples.next] = sample;
   samples.next = static_cast<std::uint8_t>((samples.next + 1) % kFilter);
   samples.count = static_cast<std::uint8_t>(std::min<std::size_t>(samples.count + 1U, kFilter));
-  std::array<double, kFilter> sorted = samples.seconds;
-  std::sort(sorted.begin(), sorted.begin() + samples.count);
+  std::array<double, kFilter> sorted{};
+  std::partial_sort_copy(samples.seconds.begin(), samples.seconds.begin() + samples.count, sorted.begin(),
+                         sorted.end());
   return sorted[samples.count / 2];
 }
 

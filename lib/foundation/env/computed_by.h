@@ -11,6 +11,12 @@
 
 namespace discovery::env {
 
+// With -O2, GCC 16 loses track of which member of the Result's union is active once it inlines the callback.
+#pragma GCC diagnostic push
+#ifndef __clang__
+#pragma GCC diagnostic ignored "-Wmaybe-uninitialized"
+#endif
+
 /// Runs `work` on one of `workers` and completes on the loop with its result, or with their refusal.
 template <class T>
 Async<T> computed_by(Workers& workers, std::function<Result<T>()> work) {
@@ -22,5 +28,7 @@ Async<T> computed_by(Workers& workers, std::function<Result<T>()> work) {
     if (!begun.ok()) (*waiter)(begun);
   });
 }
+
+#pragma GCC diagnostic pop
 
 }  // namespace discovery::env

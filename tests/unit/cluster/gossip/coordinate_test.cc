@@ -1,6 +1,7 @@
 #include "lib/cluster/gossip/coordinate.h"
 
 #include <cmath>
+#include <initializer_list>
 #include <limits>
 
 #include <catch2/catch.hpp>
@@ -34,6 +35,18 @@ TEST_CASE("Members find their places from the times between them", "[gossip][coo
       CHECK(std::abs(estimate - real) < error_ms);
     }
   }
+}
+
+TEST_CASE("An update uses the median of the last three samples", "[gossip][coordinate]") {
+  const auto after = [](std::initializer_list<Duration> samples) {
+    Vivaldi member(1);
+    for (const Duration sample : samples) CHECK(member.update("a", Vivaldi(2).coordinate(), sample));
+    return member.coordinate();
+  };
+  CHECK_FALSE(after({10ms}) == after({0ms}));
+  CHECK(after({10ms, 1ms}) == after({10ms, 10ms}));  // the greater of two
+  CHECK(after({10ms, 10ms, 900ms, 1ms}) == after({10ms, 10ms, 10ms, 10ms}));
+  CHECK_FALSE(after({10ms, 10ms, 900ms, 900ms}) == after({10ms, 10ms, 10ms, 10ms}));
 }
 
 TEST_CASE("What cannot be a place is not learned from", "[gossip][coordinate]") {
