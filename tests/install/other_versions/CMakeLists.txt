@@ -32,6 +32,8 @@ else()
   add_host(shared_loop ../programs/asio_sockets.cc)
   add_host(system_boost host.cc)
   target_compile_definitions(system_boost PRIVATE HOST_USES_BOOST HOST_WITHOUT_ABSEIL)
+  # The system's RapidJSON 1.1.0 has an ill-formed operator that is never instantiated.
+  target_compile_options(system_boost PRIVATE $<$<CXX_COMPILER_ID:GNU>:-Wno-template-body>)
 
   # Another RE2, before and after the library on the linker's command line; and the same one, linked statically.
   set(other_re2 -Wl,--push-state,--no-as-needed "${HOST_LIBRARIES}/lib/libre2.so" -Wl,--pop-state)
