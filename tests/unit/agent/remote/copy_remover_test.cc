@@ -393,8 +393,8 @@ TEST_CASE("a registration whose response is lost is removed after a move") {
 TEST_CASE_METHOD(OddWorld, "an agent that never shows a service is not flooded after a move") {
   answer = [](const std::string& head) { return Script{http(head.starts_with("PUT") ? 200 : 404, "")}; };
   env::SimEnv& first = world.add_env("first");
-  const auto listener = std::move(*first.listen({first.address(), 8500}, {}));
-  serve(*listener);
+  const auto first_listener = std::move(*first.listen({first.address(), 8500}, {}));
+  serve(*first_listener);
   const auto moving = testing::connect(client, {.urls = {"http://first:8500", "http://server:8500"}});
   RemoteAgent agent(client, *moving);
   model::ServiceSpec spec;
