@@ -102,14 +102,15 @@ struct LossyConnection {
     REQUIRE(world.run_until([&] { return client != nullptr; }));
     server = accept_one(*listener);
   }
-  /// Drops segments of up to `kept` bytes, including their header, and truncates longer ones to that size.
-  void begin_outage(std::uint32_t kept = 0) const {
-    std::array<sock_filter, 4> code = {{{.code = BPF_LD | BPF_W | BPF_LEN, .jt = 0, .jf = 0, .k = 0},
-                                        {.code = BPF_JMP | BPF_JGT | BPF_K, .jt = 0, .jf = 1, .k = kept},
-                                        {.code = BPF_RET | BPF_K, .jt = 0, .jf = 0, .k = kept},
-                                        {.code = BPF_RET | BPF_K, .jt = 0, .jf = 0, .k = 0}}};
-    const sock_fprog outage{.len = code.size(), .filter = code.data()};
-    REQUIRE(::setsockopt(server.get(), SOL_SOCKET, SO_ATTACH_FILTER, &outage, sizeof outage) == 0);
+  void begin_outage() const { drop_packets(true); }
+  void end_outage() const { drop_packets(false); }
+  /// Demands a TTL that no packet has, because a filter may need CAP_NET_ADMIN. qemu-user supports only the
+  /// filter.
+  void drop_packets(bool drops) const {
+    if (os::set_socket_option(server.get(), IPPROTO_IP, IP_MINTTL, drops ? 255 : 0)) return;
+    sock_filter keep{.code = BPF_RET | BPF_K, .jt = 0, .jf = 0, .k = drops ? 0 : UINT32_MAX};
+    const sock_fprog filter{.len = 1, .filter = &keep};
+    REQUIRE(::setsockopt(server.get(), SOL_SOCKET, SO_ATTACH_FILTER, &filter, sizeof filter) == 0);
   }
   /// A second descriptor of the client's socket, as a forked child has.
   UniqueFd duplicate_client() const {
@@ -119,10 +120,6 @@ struct LossyConnection {
       if (address_of(fd, ::getpeername) == server_address) return UniqueFd(::dup(fd));
     }
     return {};
-  }
-  void end_outage() const {
-    const int unused = 0;
-    REQUIRE(::setsockopt(server.get(), SOL_SOCKET, SO_DETACH_FILTER, &unused, sizeof unused) == 0);
   }
 
   RealWorld world;
@@ -152,13 +149,16 @@ TEST_CASE_METHOD(LossyConnection, "a stream that discards undelivered data still
 }
 
 TEST_CASE_METHOD(LossyConnection, "closing discards the short tail of a request") {
-  const std::string request(200, 'x');
-  begin_outage(212);  // the header has 20 or 32 bytes
-  const std::array<std::string_view, 1> pieces = {request};
+  const std::string head(180, 'x'), tail(20, 'x');
+  const std::array<std::string_view, 1> pieces = {head};
   client->write(pieces, [](Status) {});
-  client->shutdown_send();
   world.settle();
   std::this_thread::sleep_for(std::chrono::milliseconds(500));  // for the acknowledgement
+  begin_outage();
+  // Bypasses the stream, to which the tail then looks like the lost end of its last write.
+  REQUIRE(::send(duplicate_client().get(), tail.data(), tail.size(), 0) == 20);
+  client->shutdown_send();
+  world.settle();
   client->discard_undelivered_on_close();
   client.reset();
   world.settle();
@@ -167,9 +167,7 @@ TEST_CASE_METHOD(LossyConnection, "closing discards the short tail of a request"
   pollfd event{server.get(), POLLRDHUP, 0};
   ::poll(&event, 1, 2000);
   std::array<char, 256> buffer{};
-  const auto received = ::recv(server.get(), buffer.data(), buffer.size(), MSG_DONTWAIT);
-  CHECK(received >= 180);
-  CHECK(received < 200);
+  CHECK(::recv(server.get(), buffer.data(), buffer.size(), MSG_DONTWAIT) == 180);
 }
 
 TEST_CASE_METHOD(LossyConnection, "a discarding close takes effect while another descriptor is open") {
