@@ -229,7 +229,8 @@ TEST_CASE_METHOD(LossyConnection, "the kernel limits retransmission while the lo
   end_outage();
 
   pollfd event{server.get(), POLLIN, 0};
-  CHECK(::poll(&event, 1, restores_default ? 20000 : 2000) == (restores_default ? 1 : 0));
+  // The next retransmission is due in just over 2 s.
+  CHECK(::poll(&event, 1, 6000) == (restores_default ? 1 : 0));
 }
 
 }  // namespace
