@@ -1,11 +1,13 @@
 // Agents that start and stop again and again leave nothing behind. DISCOVERY_CYCLES says how often (200).
 
 #include <algorithm>
+#include <chrono>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <iterator>
 #include <string>
+#include <thread>
 
 #include <catch2/catch.hpp>
 
@@ -36,7 +38,11 @@ bool lives(const std::filesystem::directory_entry& thread) {
   return stat >> flags && (flags & kExiting) == 0;
 }
 
-std::ptrdiff_t living_threads() { return std::count_if(Entries("/proc/self/task"), Entries(), lives); }
+std::ptrdiff_t living_threads() {
+  // qemu-user lets join() return before the kernel marks the thread.
+  if (std::getenv("DISCOVERY_EMULATED") != nullptr) std::this_thread::sleep_for(std::chrono::seconds(1));
+  return std::count_if(Entries("/proc/self/task"), Entries(), lives);
+}
 
 void cycle(const AgentOptions& options) {
   auto agent = Agent::start(options);
